@@ -8,11 +8,12 @@ import time
 
 import pytest
 
-from commands import intercept, relay
+from commands import curl, intercept, relay
 from synod_cluster import OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, synod, wait_for
 
 FIRST_PAGE = b"\x18\x10"  # the limit of 16 keys in a RangeRequest
 FIRST_WRITE = b"vanishing"  # a key that no request names earlier
+WATCH = b"\x2a\x01\x00"  # the filter NOPUT in a WatchCreateRequest
 
 
 @pytest.fixture
@@ -39,6 +40,14 @@ def state(c):
 
 def grant(c):
     return do(c, "lease", "grant", "600").split()[1]
+
+
+def revert_all(c, revision, before_call, meanwhile):
+    """Calls meanwhile() before the first call of the revert that contains these bytes."""
+    words = "revert", "", "--prefix", "--revision", revision, "--yes", "--endpoints"
+    with intercept(lambda at: synod(*words, at)) as (client, future):
+        relay(client, c[1], before_call, before=meanwhile)
+        return future.result(PATIENCE)
 
 
 def test_random_histories_revert_to_any_revision(c):
@@ -119,12 +128,7 @@ def test_keys_that_change_while_it_runs_are_left_alone(c, before_call):
         if before_call == FIRST_WRITE:
             do(c, "compact", "now")
 
-    with intercept(lambda at: synod("revert", "", "--prefix", "--revision", then, "--yes", "--endpoints", at)) as (
-        client,
-        future,
-    ):
-        relay(client, c[1], before_call, before=meanwhile)
-        done = future.result(PATIENCE)
+    done = revert_all(c, then, before_call, meanwhile)
     assert done.returncode == REFUSED and done.stdout.count(b"changed while this command ran") == 4, done
     assert b'"held": its lease has ended' in done.stdout
     assert {key: value for key, (value, _) in state(c)[1].items()} == {
@@ -134,6 +138,30 @@ def test_keys_that_change_while_it_runs_are_left_alone(c, before_call):
         "updated": "theirs",
         "young": "theirs",
     }
+
+
+@pytest.mark.parametrize("when", ["planning", "writing", "compacted"])
+def test_a_key_that_comes_and_goes_while_it_runs_stays_deleted(c, when):
+    keys = [f"k{n:03}" for n in range(120)]
+    for part in keys[:40], keys[40:80], keys[80:]:
+        do(c, "txn", stdin="\n" + "".join(f"put {key} old\n" for key in part) + "\n\n")
+    then = state(c)[0]
+    do(c, "del", "k", "--prefix")
+
+    def meanwhile():
+        c.put("k110", "theirs")
+        do(c, "del", "k110")
+        if when == "compacted":
+            c.put("later", "1")
+            do(c, "compact", "now")
+
+    done = revert_all(c, then, {"planning": FIRST_PAGE, "writing": b"k099", "compacted": WATCH}[when], meanwhile)
+    if when == "compacted":  # it must go on, because no other run could read the old values
+        assert done.returncode == OK and b"warning: cannot watch" in done.stderr, done
+        assert list(state(c)[1]) == [*keys, "later"]
+    else:
+        assert done.returncode == REFUSED and b'"k110": it changed' in done.stdout and not done.stderr, done
+        assert list(state(c)[1]) == [key for key in keys if key != "k110"]
 
 
 def test_a_value_that_fits_no_transaction_is_reported_and_the_rest_goes_on(c):
@@ -158,8 +186,18 @@ def test_a_key_that_the_user_may_not_write_is_named_and_the_rest_goes_on(c):
     do(c, "user", "grant-role", "u", "r")
     do(c, "auth", "enable")
     assert "add --prefix" in do(c, "revert", "app/", "--revision", then, "--user", "u:pw")
-    said = do(c, "revert", "app/", "--prefix", "--revision", then, "--yes", "--user", "u:pw", code=REFUSED)
-    assert said.startswith('skip   "app/leased": this user may not write it') and 'create "app/plain"' in said
+    for flags in (), ("--yes",):
+        said = do(c, "revert", "app/", "--prefix", "--revision", then, *flags, "--user", "u:pw", code=REFUSED)
+        assert said.startswith('skip   "app/leased": this user may not write it') and 'create "app/plain"' in said
+
+
+def test_a_full_cluster_still_shows_the_plan(c):
+    c.put("k", "old")
+    then = state(c)[0]
+    do(c, "del", "k")
+    assert curl(c[1], "maintenance/alarm", action="ACTIVATE", memberID=1, alarm="NOSPACE")["alarms"]
+    assert do(c, "revert", "k", "--revision", then).startswith('create "k"\nwould revert 1 key')
+    assert "space exceeded" in do(c, "revert", "k", "--revision", then, "--yes", code=REFUSED)
 
 
 def test_a_compacted_revision_comes_from_a_backup_or_an_archive(c, tmp_path):

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "kv/cli/archive/cli_archive.h"
 #include "kv/cli/revert/revert_apply.h"
+#include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 enum { PREFIX, REVISION, TIME, FROM, DETACH, YES };
@@ -62,11 +63,15 @@ static int run_revert(struct cli *cli, const struct cli_args *args)
     code = code != CLI_OK ? code : revert_plan_make(cli, &request, plan);
     past_free(request.past);
     if (code == CLI_OK) {
-        code = revert_apply(cli, plan,
+        struct deletions deletions;
+        deletions_init(&deletions, cli, PB_BYTES(range.key), PB_BYTES(range.range_end),
+                       request.now);
+        code = revert_apply(cli, plan, &deletions,
                             (struct revert_options) {.revision = range.revision,
                                                      .write = v[YES].set,
                                                      .detach = v[DETACH].set,
                                                      .one_key = range.range_end.len == 0});
+        deletions_release(&deletions);
     }
     record_file_free(plan);
     return code;

@@ -16,6 +16,7 @@ enum {
     BATCH_STEPS_MAX = 100, /* by default, a transaction and one nested in it have 128 operations */
     BATCH_BYTES = 512 * 1024,
     ARENA_CHUNK = 64 * 1024,
+    NO_REVISION = -1, /* no key has it, so a step that has `seen` it writes nothing */
 };
 
 enum outcome { DONE, DETACHED, LEASE_ENDED, CHANGED, TOO_LARGE, DENIED, OUTCOMES };
@@ -41,6 +42,7 @@ static const char *const actions[] = {
 struct applier {
     struct cli *cli;
     struct revert_options options;
+    struct deletions *deletions;
     struct revert_step batch[BATCH_STEPS_MAX];
     size_t count;
     size_t bytes;
@@ -77,6 +79,11 @@ static void report(struct applier *a, const struct revert_step *s, enum outcome 
     cli_print(a->cli, "%-7s", outcome <= DETACHED ? actions[s->action] : "skip");
     json_text(&(struct json) {.out = j->out}, NULL, s->key); /* a key must not steer the terminal */
     cli_print(a->cli, "%s\n", outcomes[outcome].text);
+}
+
+static enum outcome success_of(const struct revert_step *s)
+{
+    return s->lease_ended ? DETACHED : DONE;
 }
 
 static Api__RequestOp *guard(struct guarded *g, const struct revert_step *s)
@@ -131,9 +138,26 @@ static bool send_steps(struct applier *a, const struct revert_step *steps, size_
         const Api__ResponseOp *r = answer->responses[i];
         const bool written = r->response_case == API__RESPONSE_OP__RESPONSE_RESPONSE_TXN &&
                              r->response_txn->succeeded;
-        report(a, &steps[i], !written ? CHANGED : steps[i].lease_ended ? DETACHED : DONE);
+        report(a, &steps[i], written || !a->options.write ? success_of(&steps[i]) : CHANGED);
     }
     return true;
+}
+
+/* A missing key looks unchanged to a transaction even if it was created and deleted meanwhile. */
+static void block_deleted_keys(struct applier *a)
+{
+    bool creates = false;
+    for (size_t i = 0; i < a->count; i++) {
+        creates = creates || a->batch[i].action == REVERT_CREATE;
+    }
+    if (creates) {
+        deletions_catch_up(a->deletions);
+    }
+    for (size_t i = 0; i < a->count; i++) {
+        if (deletions_pass(a->deletions, a->batch[i].key)) {
+            a->batch[i].seen = NO_REVISION;
+        }
+    }
 }
 
 /* A batch that the cluster refuses for its size, a permission or a lease that has just ended goes
@@ -141,6 +165,9 @@ static bool send_steps(struct applier *a, const struct revert_step *steps, size_
 static void write_batch(struct applier *a)
 {
     size_t width = a->count;
+    if (a->options.write) {
+        block_deleted_keys(a);
+    }
     for (size_t at = 0; at < a->count && a->code == CLI_OK;) {
         struct revert_step *s = &a->batch[at];
         struct client_result result;
@@ -154,7 +181,12 @@ static void write_batch(struct applier *a)
                            strstr(result.text, "larger than max") != NULL;
         const bool denied = strstr(result.text, "permission denied") != NULL;
         const bool many = strstr(result.text, "too many operations") != NULL;
-        if (width > 1 && (ended || large || denied || many)) {
+        if (!a->options.write && strstr(result.text, "database space exceeded") != NULL) {
+            for (; width > 0; width--, at++) { /* a full cluster still gets its preview */
+                report(a, &a->batch[at], success_of(&a->batch[at]));
+            }
+            width = a->count;
+        } else if (width > 1 && (ended || large || denied || many)) {
             width /= 2;
         } else if (ended && a->options.detach && !s->lease_ended) {
             s->lease_ended = true;
@@ -163,8 +195,11 @@ static void write_batch(struct applier *a)
             at++;
         } else {
             cli_flush(a->cli);
-            text_add(&a->cli->error, "stopped after %" PRIu64 " keys; run it again for the rest: ",
-                     a->counts[DONE] + a->counts[DETACHED]);
+            if (a->options.write) {
+                text_add(&a->cli->error,
+                         "stopped after %" PRIu64 " keys; run it again for the rest: ",
+                         a->counts[DONE] + a->counts[DETACHED]);
+            }
             a->code = cli_fail_result(a->cli, &result);
         }
     }
@@ -184,12 +219,14 @@ static int take_step(void *ctx, struct bytes place, struct bytes row)
     if (a->code != CLI_OK) {
         return ERR_CLOSED;
     }
-    const struct revert_step step = revert_step_of(arena_copy(&a->arena, row));
+    struct revert_step step = revert_step_of(arena_copy(&a->arena, row));
     a->bytes += row.size;
+    if (!a->options.write) {
+        step.seen = NO_REVISION;
+        step.value = bytes_str("");
+    }
     if (step.lease_ended && !a->options.detach) {
         report(a, &step, LEASE_ENDED);
-    } else if (!a->options.write) {
-        report(a, &step, step.lease_ended ? DETACHED : DONE);
     } else {
         a->batch[a->count++] = step;
     }
@@ -220,9 +257,13 @@ static void print_summary(const struct applier *a)
     }
 }
 
-int revert_apply(struct cli *cli, struct record_file *plan, struct revert_options options)
+int revert_apply(struct cli *cli, struct record_file *plan, struct deletions *deletions,
+                 struct revert_options options)
 {
-    struct applier a = {.cli = cli, .options = options, .json.out = &cli->out};
+    struct applier a = {.cli = cli,
+                        .options = options,
+                        .deletions = deletions,
+                        .json.out = &cli->out};
     arena_init(&a.arena, ARENA_CHUNK, BATCH_BYTES);
     if (cli->json) {
         json_begin_object(&a.json, NULL);
