@@ -148,6 +148,15 @@ class Release:
     def wait_for_log(self, pod, text):
         self.kubelet.wait_for(lambda: text in self.pods[pod].log(), f"'{text}' in the log of {pod}")
 
+    def wait_for_setup(self, text):
+        """Waits until a setup job says this once more."""
+
+        def count():
+            return sum(pod.log().count(text) for name, pod in list(self.pods.items()) if "setup" in name)
+
+        before = count()
+        self.kubelet.wait_for(lambda: count() > before, f"'{text}' in the log of a setup job")
+
     def secret(self, name, data):
         self.api(f"{CORE}/secrets/{name}", "DELETE")
         self.k.create({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data})
@@ -262,14 +271,26 @@ def test_secure_cluster_lives_through_a_lost_volume_scaling_and_an_upgrade(relea
 def test_cluster_without_volumes_waits_for_a_restore(release):
     release.apply({"auth": {"rootSecret": "misspelt"}, "nodeSelector": {"no": "where"}})
     release.apply({"config": None})  # an upgrade bootstraps if the install could not
+    binding = release.k.get("rolebinding", "synod-setup")
+    release.k.kubectl("delete", "rolebinding", "synod-setup")
+    release.wait_for_setup("cannot write the ConfigMap synod-state")
+    assert "data" not in release.k.get("configmap", "synod-state"), "a dry run has recorded a bootstrap"
     release.k.kubectl("delete", "pods", "--wait=false", "--selector=app.kubernetes.io/component=member")
+    names = [f"synod-{i}" for i in range(3)]
+    release.kubelet.wait_for(
+        lambda: all(name in release.pods and release.pods[name].passes("livenessProbe") for name in names), "the nodes"
+    )
+    for _ in range(2):  # one whole try lies between these lines
+        release.wait_for_setup("cannot write the ConfigMap synod-state")
+    assert not any(release.pods[name].passes("readinessProbe") for name in names)
+    del binding["metadata"]["resourceVersion"]
+    release.k.create(binding)
     release.settle(3)
     release.synod("put", "a", "kept")
     release.synod("snapshot", "save", "/var/lib/synod/backup")
     backup = shutil.copy(release.kubelet.volume("data-synod-0") / "backup", release.k.machine.root)
     release.apply({"serviceMonitor": {"interval": "1m"}})
 
-    names = [f"synod-{i}" for i in range(3)]
     release.lose_volumes(*names)
     before = set(release.kubelet.by_uid)
     release.helm("rollback", "synod", "2")  # brings back the job that has bootstrapped

@@ -20,22 +20,32 @@ create() {
   return 1
 }
 
-bootstrap() {
-  [ -n "${BOOTSTRAPPED:-}" ] ||
-    synod cluster init --endpoints "${SERVICE%%:*}://$NAME-0.$DOMAIN:2379"
-}
-
-# Notes in Kubernetes that the cluster exists, so that nothing bootstraps it again on empty volumes.
-record() {
-  [ -z "${BOOTSTRAPPED:-}" ] || return 0
+# write_record [QUERY] notes in Kubernetes that the cluster exists, so that nothing bootstraps it
+# again on empty volumes.
+write_record() {
   account=/var/run/secrets/kubernetes.io/serviceaccount
   host=$KUBERNETES_SERVICE_HOST
   case $host in *:*) host="[$host]" ;; esac
-  synod status && printf 'Authorization: Bearer %s' "$(cat $account/token)" |
+  printf 'Authorization: Bearer %s' "$(cat $account/token)" |
     curl -fsS -o /dev/null --max-time 30 --cacert $account/ca.crt -H @- -X PATCH \
       -H 'Content-Type: application/merge-patch+json' \
       -d "{\"data\": {\"bootstrapped\": \"$(date -u +%FT%TZ)\"}}" \
-      "https://$host:$KUBERNETES_SERVICE_PORT/api/v1/namespaces/$(cat $account/namespace)/configmaps/$NAME-state"
+      "https://$host:$KUBERNETES_SERVICE_PORT/api/v1/namespaces/$(cat $account/namespace)/configmaps/$NAME-state${1:-}" &&
+    return
+  echo "the setup waits: it cannot write the ConfigMap $NAME-state, which records the bootstrap;" \
+    "check that it and the Role and RoleBinding $NAME-setup exist, and that this pod reaches the API server" >&2
+  return 1
+}
+
+# A bootstrap that cannot be recorded could happen again, so a dry run of the record comes first.
+bootstrap() {
+  [ -z "${BOOTSTRAPPED:-}" ] || return 0
+  write_record '?dryRun=All' && synod cluster init --endpoints "${SERVICE%%:*}://$NAME-0.$DOMAIN:2379"
+}
+
+record() {
+  [ -z "${BOOTSTRAPPED:-}" ] || return 0
+  synod status && write_record
 }
 
 root() {
