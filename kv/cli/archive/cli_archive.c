@@ -169,7 +169,7 @@ const struct cli_command cli_archive_list = {
     .description =
         "Reads every file and needs no cluster. An archiver may be running. Any revision or time\n"
         "within a listed range can be restored. The command exits with 5 if a file is damaged or\n"
-        "missing, or if there is no range.\n",
+        "missing, or if there is no range. It cannot tell whether a copy lacks the newest files.\n",
     .examples = "  synod archive list /var/lib/synod-archive\n"
                 "  synod archive list /var/lib/synod-archive -w json\n",
     .flags = &cli_common_flags[COMMON_WRITE_OUT],
