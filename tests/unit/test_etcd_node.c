@@ -342,6 +342,7 @@ TEST(test_etcd_node_initial_flags_count_only_without_data)
         translate(CLUSTER "--initial-cluster-state existing --initial-cluster-token t"));
     assert_true(node.join == NULL && config->cluster.members_count == 1);
     assert_string_equal(config->cluster.name, "synod");
+    assert_non_null(strstr(input.notes[1], "the other members in --initial-cluster are ignored"));
     data = ETCD_DATA_MEMBER;
     assert_accepted(translate("--name z --initial-cluster nonsense"));
     assert_true(!node.bootstraps && node.join == NULL && config->cluster.members_count == 0);

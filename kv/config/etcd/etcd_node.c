@@ -252,6 +252,13 @@ static int translate_members(struct etcd_translation *t, enum etcd_data data)
     t->node.peer_https = c.self->peer.tls;
     t->node.local = c.count == 1 && strcmp(c.self->peer.address, "localhost:2380") == 0;
     if (data == ETCD_DATA_ALONE) { /* as after etcdutl's restore, the other members do not count */
+        if (c.count > 1) {
+            etcd_input_note(t->in,
+                            "%s was restored as a one-node store, so the other members in %s are "
+                            "ignored and this node is a cluster of its own; for one cluster, "
+                            "restore each member with --name and --initial-cluster",
+                            t->node.data_dir, etcd_value(t, "initial-cluster")->origin);
+        }
         c.members[0] = *c.self;
         c.count = 1;
         return translate_bootstrap(t, &c);
