@@ -284,10 +284,11 @@ int cli_make_range(struct cli *cli, const struct cli_args *args, bool prefix, bo
 int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *revision);
 
 /* Restores the data directory of the member `node` of `c`, or (NULL) of a one-node store, and says
- * so. Where `node` or `dir` is NULL, it chooses as `serve` does. The rest is as for
- * offline_restore. Gives an exit code. */
+ * so. Where `node` or `dir` is NULL, it chooses as `serve` does. `initial` is NULL, or the members
+ * for `synod etcd` (cli_etcd_restore.h). The rest is as for offline_restore. Gives an exit code. */
 int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const char *dir,
-                      const struct snapshot_file *file, uint64_t first_revision);
+                      const char *initial, const struct snapshot_file *file,
+                      uint64_t first_revision);
 
 /* Whether the data directory itself says which member of which cluster it is. */
 bool cli_has_member_file(const char *dir);

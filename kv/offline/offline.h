@@ -9,17 +9,26 @@
 
 struct snapshot_file;
 
+/* The files in which a restore tells the first start who the members are. */
+#define RESTORED_ALONE "alone"
+#define RESTORED_MEMBERS "initial-cluster"
+
+struct restore_plan {
+    const struct snapshot_file *file; /* snapshot_file_check has passed it */
+    uint64_t first_revision;          /* what this founder proposes, above the file's; 0: none */
+    const char *note_name;            /* one of the two names above, or NULL */
+    const char *note;                 /* the content of that file */
+};
+
 /*
- * Makes options->path the directory of a founder of a new cluster, with the state of a file that
- * snapshot_file_check has passed (docs/guide/backup.md). first_revision: what this founder
- * proposes, above that of the file; 0: none. A directory that a crash or a failure leaves does not
- * serve, and the next call may use it. `error` gets one line. Errors: ERR_EXISTS (the directory is
- * not empty), ERR_INVALID (a store keeps nothing), ERR_LOCKED, ERR_CORRUPT (the file has changed),
+ * Makes options->path the directory of a founder of a new cluster, with the state of the plan's
+ * file (docs/guide/backup.md). A directory that a crash or a failure leaves does not serve, and the
+ * next call may use it. `error` gets one line. Errors: ERR_EXISTS (the directory is not empty),
+ * ERR_INVALID (a store keeps nothing), ERR_LOCKED, ERR_CORRUPT (the file has changed),
  * ERR_NO_SPACE, ERR_IO.
  */
 MUST_USE int offline_restore(const struct datadir_options *options,
-                             const struct replica_options *replica,
-                             const struct snapshot_file *file, uint64_t first_revision,
+                             const struct replica_options *replica, const struct restore_plan *plan,
                              struct error *error);
 
 /*

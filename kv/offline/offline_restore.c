@@ -114,7 +114,7 @@ static int begin_log(struct node_data *data, const struct snapshot_file *file,
 }
 
 static int fill(const struct datadir_options *o, const struct replica_options *replica,
-                const struct snapshot_file *file, uint64_t first_revision, struct error *error)
+                const struct restore_plan *plan, struct error *error)
 {
     struct datadir d;
     datadir_init(&d, o, replica);
@@ -122,8 +122,11 @@ static int fill(const struct datadir_options *o, const struct replica_options *r
     struct node_data_options options = datadir_data_options(&d);
     options.create = true;
     int err = node_data_open(&options, &d.data, error);
-    err = err != OK ? err : write_state(&d.data, file, error);
-    err = err != OK ? err : begin_log(&d.data, file, first_revision, error);
+    err = err != OK ? err : write_state(&d.data, plan->file, error);
+    err = err != OK ? err : begin_log(&d.data, plan->file, plan->first_revision, error);
+    if (err == OK && plan->note_name != NULL) {
+        err = node_dir_write(o->path, plan->note_name, bytes_str(plan->note), error);
+    }
     datadir_release(&d);
     return err;
 }
@@ -132,7 +135,7 @@ static int fill(const struct datadir_options *o, const struct replica_options *r
 static int clear(const struct datadir_options *o, struct error *error)
 {
     static const char *const stores[] = {"log", "state", "state2"};
-    static const char *const files[] = {"key", "written"};
+    static const char *const files[] = {"key", "written", RESTORED_ALONE, RESTORED_MEMBERS};
     const char *dir = o->path;
     int err = OK;
     for (size_t i = 0; i < ARRAY_SIZE(stores) && err == OK; i++) {
@@ -165,12 +168,12 @@ static int check_unused(const char *dir, struct error *error)
 /* The directory is locked and unused. After a failure the mark stays: else `serve --init` would
  * take the directory for that of a new, empty store. */
 static int restore(const struct datadir_options *o, const struct replica_options *replica,
-                   const struct snapshot_file *file, uint64_t first_revision, struct error *error)
+                   const struct restore_plan *plan, struct error *error)
 {
     const char *dir = o->path;
     int err = node_dir_write(dir, "restoring", bytes_str("A restore has not finished.\n"), error);
     err = err != OK ? err : clear(o, error);
-    err = err != OK ? err : fill(o, replica, file, first_revision, error);
+    err = err != OK ? err : fill(o, replica, plan, error);
     err = err != OK ? err : node_dir_sync(dir, error);
     if (err == OK) {
         return node_dir_delete(dir, "restoring", error);
@@ -182,7 +185,7 @@ static int restore(const struct datadir_options *o, const struct replica_options
 }
 
 int offline_restore(const struct datadir_options *o, const struct replica_options *replica,
-                    const struct snapshot_file *file, uint64_t first_revision, struct error *error)
+                    const struct restore_plan *plan, struct error *error)
 {
     int lock = -1;
     if (!store_persists(store_by_name(o->log_store)) ||
@@ -198,7 +201,7 @@ int offline_restore(const struct datadir_options *o, const struct replica_option
         return err;
     }
     err = check_unused(o->path, error);
-    err = err != OK ? err : restore(o, replica, file, first_revision, error);
+    err = err != OK ? err : restore(o, replica, plan, error);
     (void) close(lock); /* nothing was written */
     return err;
 }

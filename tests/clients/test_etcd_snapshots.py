@@ -167,6 +167,9 @@ def test_revisions_that_leapt_stay(release, tmp_path):
     with etcd(release) as node:
         ctl(node, "put", "a", 1)
         ctl(node, "snapshot", "save", first)
+    with restored(first) as c:  # a client of etcd may have seen revision 3
+        assert revision_of_a_put(c[1]) > 10**9
+        assert "compacted" in ctl(c[1], "watch", "a", "--rev=3", code=5)
     with restored(first, "--first-revision=5000") as c:
         save_for_etcd(c, second)
     with etcd(release, second) as node:

@@ -260,6 +260,16 @@ def test_wal_dir_holds_the_log_and_cannot_change_unnoticed():
         assert c.get("k") == "v"
 
 
+def test_a_wal_dir_with_the_files_of_etcd_is_left_alone():
+    with Cluster(nodes=1) as c:
+        wal = Path(c.dir, "wal", f"{0:016}-{0:016}.wal")
+        wal.parent.mkdir()
+        wal.touch()
+        c[1].spawn([link(c), *words(flags_of(c[1])), "--wal-dir=wal"])
+        assert c[1].wait() == LOCAL and "--wal-dir wal holds the WAL of etcd" in c[1].log(), c[1].log()
+        assert os.listdir(wal.parent) == [wal.name] and not os.path.exists(c[1].data_dir)
+
+
 def test_an_empty_directory_one_dash_and_peer_port_0_will_do():
     with Cluster(nodes=1) as c:
         os.mkdir(c[1].data_dir)

@@ -327,6 +327,23 @@ def test_a_save_that_fails_leaves_the_previous_file_and_nothing_else():
         assert os.listdir(file.parent) == ["file"] and file.read_bytes() == good
 
 
+def test_a_restore_is_unfinished_until_it_has_recorded_the_members():
+    """Without that file, `synod etcd` would take the members from the flags of its start."""
+    _, file, _, _ = backups()
+    with Cluster(nodes=1) as c:
+        where = "snapshot", "restore", file, "--data-dir", c[1].data_dir
+        member = "--name=a", "--initial-cluster=a=http://127.0.0.1:1"
+        for flags, name in ((), "alone"), (member, "initial-cluster"):
+            for point in range(1, 100):
+                done = traced(f"rename,renameat,renameat2:signal=KILL:when={point}", *where, *flags)
+                left = set(os.listdir(c[1].data_dir)) - {"lock", "file.tmp"}
+                if done.returncode == OK:
+                    break
+                assert not left or "restoring" in left, left
+            assert left & {"restoring", "alone", "initial-cluster"} == {name}
+            Path(c[1].data_dir, "restoring").touch()  # the next restore must not inherit that file
+
+
 def test_a_save_whose_connection_breaks_begins_again_and_a_learner_serves_one():
     with Cluster(nodes=1) as c:
         c.start()

@@ -455,7 +455,8 @@ static int configure_restored(struct cluster *c, const struct cli_args *args)
     code = configure(c, args);
     for (uint32_t i = 0; code == CLI_OK && i < c->config->cluster.members_count; i++) {
         const char *name = c->config->cluster.members[i].name;
-        code = cli_serve_restore(c->cli, c->config, name, cluster_path(c, name, ""), &file, first);
+        code = cli_serve_restore(c->cli, c->config, name, cluster_path(c, name, ""), NULL, &file,
+                                 first);
     }
     snapshot_file_release(&file);
     if (file.stream != NULL) {

@@ -22,6 +22,8 @@
 #include "kv/config/etcd/etcd_node.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"
+#include "kv/offline/etcd/etcd_wal.h"
+#include "kv/offline/offline.h"
 #include "net/address.h"
 #include "net/tls/tls_issue.h"
 
@@ -75,7 +77,7 @@ static enum etcd_data data_in(const char *dir)
     if (cli_has_member_file(dir)) {
         return ETCD_DATA_MEMBER;
     }
-    return node_dir_has(dir, "alone") ? ETCD_DATA_ALONE : ETCD_DATA_NONE;
+    return node_dir_has(dir, RESTORED_ALONE) ? ETCD_DATA_ALONE : ETCD_DATA_NONE;
 }
 
 /* Makes DIR/log a link to --wal-dir, or checks that it is one. Returns an exit code. */
@@ -84,6 +86,12 @@ static int link_log(struct cli *cli, const struct etcd_node *node)
     const struct node_path log = node_dir_path(node->data_dir, "log");
     struct stat here;
     struct stat there;
+    if (etcd_wal_exists(node->wal_dir)) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "--wal-dir %s holds the WAL of etcd; keep it with etcd's data, and give "
+                        "another directory or leave the flag out",
+                        node->wal_dir);
+    }
     if (lstat(log.text, &here) == 0) {
         bool same = stat(log.text, &here) == 0 && stat(node->wal_dir, &there) == 0 &&
                     here.st_dev == there.st_dev && here.st_ino == there.st_ino;

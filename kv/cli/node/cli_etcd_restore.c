@@ -11,8 +11,7 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/config/config.h"
 #include "kv/datadir/node_dir.h"
-
-#define FILE_NAME "initial-cluster"
+#include "kv/offline/offline.h"
 
 enum { FILE_SIZE_MAX = 16 * 1024 };
 
@@ -60,19 +59,6 @@ int etcd_restore_plan(struct cli *cli, const struct etcd_restore_flags *flags,
     return CLI_OK;
 }
 
-int etcd_restore_finish(struct cli *cli, const struct etcd_restore *restore)
-{
-    int err =
-        node_dir_write(restore->data_dir, FILE_NAME, bytes_str(restore->initial), &cli->failure);
-    if (err == OK) {
-        return CLI_OK;
-    }
-    error_drop_advice(&cli->failure); /* it is meant for a node */
-    error_advise(&cli->failure, "fix the cause, delete %s, and repeat the command",
-                 restore->data_dir);
-    return cli_fail_error(cli, CLI_LOCAL);
-}
-
 static void replace(struct etcd_input *in, const char *flag, struct etcd_value value)
 {
     in->values[etcd_flag_find(bytes_str(flag))] = value;
@@ -81,12 +67,12 @@ static void replace(struct etcd_input *in, const char *flag, struct etcd_value v
 int etcd_restore_recall(struct cli *cli, struct etcd_input *in)
 {
     const char *dir = etcd_data_dir(in);
-    if (!node_dir_has(dir, FILE_NAME)) {
+    if (!node_dir_has(dir, RESTORED_MEMBERS)) {
         return CLI_OK;
     }
-    const char *path = cli_format(cli, "%s/" FILE_NAME, dir);
+    const char *path = cli_format(cli, "%s/" RESTORED_MEMBERS, dir);
     char *text = arena_alloc(&cli->arena, FILE_SIZE_MAX);
-    const size_t size = node_dir_read(dir, FILE_NAME, (uint8_t *) text, FILE_SIZE_MAX);
+    const size_t size = node_dir_read(dir, RESTORED_MEMBERS, (uint8_t *) text, FILE_SIZE_MAX);
     char *line_end = memchr(text, '\n', size);
     if (line_end == NULL || line_end == text + size - 1 || text[size - 1] != '\n') {
         return cli_fail(cli, CLI_LOCAL,

@@ -35,9 +35,6 @@ struct etcd_restore {
 int etcd_restore_plan(struct cli *cli, const struct etcd_restore_flags *flags,
                       struct etcd_restore *ret_restore, struct config **ret_config);
 
-/* Writes DIR/initial-cluster into the restored directory. Returns an exit code. */
-int etcd_restore_finish(struct cli *cli, const struct etcd_restore *restore);
-
 /* If the input's data directory has that file, its values replace those of the flags --initial-*.
  * Returns an exit code. */
 int etcd_restore_recall(struct cli *cli, struct etcd_input *in);

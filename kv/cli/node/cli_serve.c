@@ -787,8 +787,17 @@ static int load_alone(struct cli *cli, const struct cli_args *args, struct serve
 }
 
 int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const char *dir,
-                      const struct snapshot_file *file, uint64_t first_revision)
+                      const char *initial, const struct snapshot_file *file,
+                      uint64_t first_revision)
 {
+    const struct restore_plan plan = {
+        .file = file,
+        .first_revision = first_revision,
+        .note_name = c == NULL         ? RESTORED_ALONE
+                     : initial != NULL ? RESTORED_MEMBERS
+                                       : NULL,
+        .note = c == NULL ? "Restored as a one-node store.\n" : initial,
+    };
     const char *path = dir == NULL && c == NULL ? CLUSTER_DIR_DEFAULT : dir;
     const struct cli_args args = {.values[SERVE_DATA_DIR] = {.set = path != NULL, .text = path}};
     struct serve s = {.config = c};
@@ -800,12 +809,7 @@ int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const
         map_limits(s.config, &s.options);
         map_reloaded(s.config, &s.options);
         map_places(s.config, &args, &s.options);
-        err = offline_restore(&s.options.dir, &s.options.replica, file, first_revision,
-                              &cli->failure);
-        if (err == OK && c == NULL) {
-            err = node_dir_write(path, "alone", bytes_str("Restored as a one-node store.\n"),
-                                 &cli->failure);
-        }
+        err = offline_restore(&s.options.dir, &s.options.replica, &plan, &cli->failure);
         code = err == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
     }
     if (code == CLI_OK && c != NULL) {
@@ -895,7 +899,7 @@ static int load(struct cli *cli, struct cli_args *args, struct serve *s)
     if (path == NULL && !v[SERVE_JOIN].set) {
         s->options.unasked = dir == NULL && !may_found(args) && is_new(CLUSTER_DIR_DEFAULT);
         /* A named directory that has lost its card may be that of any member. */
-        alone = dir == NULL || may_found(args) || node_dir_has(dir, "alone");
+        alone = dir == NULL || may_found(args) || node_dir_has(dir, RESTORED_ALONE);
         dir = dir == NULL ? CLUSTER_DIR_DEFAULT : dir;
         int code = admit_alone(cli, args, dir, s->options.unasked);
         if (code != CLI_OK) {

@@ -619,8 +619,8 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
         code = open_to_restore(cli, args->words[0], target, leap, &file, &first);
     }
     if (code == CLI_OK) {
-        code = cli_serve_restore(cli, c, member.name, member.data_dir, &file, first);
-        code = code != CLI_OK || !as_etcd ? code : etcd_restore_finish(cli, &member);
+        code = cli_serve_restore(cli, c, member.name, member.data_dir, member.initial, &file,
+                                 first);
         close_file(&file);
     }
     if (code == CLI_OK) {

@@ -168,6 +168,20 @@ static int is_wal_file(const struct dirent *entry)
            strcmp(name + NAME_DIGITS + 1 + NAME_DIGITS, ".wal") == 0;
 }
 
+bool etcd_wal_exists(const char *dir)
+{
+    DIR *list = opendir(dir);
+    bool found = false;
+    if (list == NULL) {
+        return false;
+    }
+    for (const struct dirent *entry; !found && (entry = readdir(list)) != NULL;) {
+        found = is_wal_file(entry) != 0;
+    }
+    (void) closedir(list); /* nothing was written */
+    return found;
+}
+
 static int by_name(const struct dirent **a, const struct dirent **b)
 {
     return strcmp((*a)->d_name, (*b)->d_name);

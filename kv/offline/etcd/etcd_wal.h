@@ -8,6 +8,7 @@
 #ifndef SYNOD_KV_OFFLINE_ETCD_ETCD_WAL_H
 #define SYNOD_KV_OFFLINE_ETCD_ETCD_WAL_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"
@@ -19,5 +20,8 @@
  * ERR_IO.
  */
 MUST_USE int etcd_wal_check(const char *dir, uint64_t applied, struct error *error);
+
+/* Whether `dir` has a file with the name of a WAL file. */
+bool etcd_wal_exists(const char *dir);
 
 #endif
