@@ -478,7 +478,7 @@ def test_a_copy_may_keep_unfinished_files_and_lack_the_newest():
         a.stop()
         with Cluster(nodes=1) as new:
             result = restore(new[1], c.dir + "/copy", "--time", f"@{time.time() + 60:.0f}")
-            assert f"from revision {older};" in result.stdout.decode()
+            assert f"of revision {older};" in result.stdout.decode()
             assert "this copy lacks newer files" in result.stderr.decode()
         shutil.copytree(a.data_dir, c.dir + "/copy", dirs_exist_ok=True)
         assert state_at(c.dir + "/copy")[0] == newer

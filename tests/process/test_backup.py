@@ -61,7 +61,8 @@ def restoring(node, file):
 def restore(node, file, *flags):
     done = synod(*restoring(node, file), *flags)
     assert done.returncode == OK, done
-    return int(re.search(rb"starts at revision (\d+)", done.stdout)[1])
+    rest = b", or the highest of all members" if len(node.cluster.ids) > 1 else b""
+    return int(re.search(rb"\nkeys: \d+ of revision \d+; first revision: (\d+)%s\n\Z" % rest, done.stdout)[1])
 
 
 def traced(injection, *words):

@@ -106,7 +106,7 @@ def test_a_large_file_shows_progress():
         file, result = save(c)
         assert b"receiving: 33.6 MB of " in result.stderr, result
         result = synod("snapshot", "restore", file, "--data-dir", f"{c.dir}/new")
-        assert b"restoring: 33.6 MB of " in result.stderr and b"restored 130 keys " in result.stdout, result
+        assert b"restoring: 33.6 MB of " in result.stderr and b"keys: 130 " in result.stdout, result
 
 
 def test_the_members_of_a_restore_count_and_not_those_of_the_start():

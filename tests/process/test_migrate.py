@@ -187,7 +187,7 @@ def test_cluster_without_any_entry_comes_across():
     with Old("single") as old:
         old.migrate("unused")
         result = synod("snapshot", "restore", old.file, "--keep-history", "--data-dir", old.dir / "new")
-        assert result.returncode == OK and b"restored 0 keys from revision 1;" in result.stdout, result
+        assert result.returncode == OK and b"keys: 0 of revision 1;" in result.stdout, result
 
 
 def test_other_commands_refuse_an_old_directory_and_name_the_way_across():

@@ -624,14 +624,11 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
         close_file(&file);
     }
     if (code == CLI_OK) {
-        cli_print(cli,
-                  "restored %" PRIu64 " key%s from revision %" PRIu64
-                  "; the new cluster starts at revision %" PRIu64 "%s\n",
-                  file.keys, file.keys == 1 ? "" : "s", file.revision,
-                  u64_max(first, file.revision),
-                  c == NULL || c->cluster.members_count == 1
-                      ? ""
-                      : ", unless another member was restored with a higher one");
+        /* Scripts parse this line, which has no JSON form. */
+        cli_print(cli, "keys: %" PRIu64 " of revision %" PRIu64 "; first revision: %" PRIu64 "%s\n",
+                  file.keys, file.revision, u64_max(first, file.revision),
+                  c == NULL || c->cluster.members_count == 1 ? ""
+                                                             : ", or the highest of all members");
     }
     config_free(c);
     return code;
