@@ -46,20 +46,12 @@ static uint64_t padding(const struct snapshot_file *f)
     return (BLOCK - f->rows_size % BLOCK) % BLOCK;
 }
 
-uint8_t *snapshot_file_piece_new(void)
-{
-    enum { ALIGNMENT = 4096 };
-    uint8_t *piece = aligned_alloc(ALIGNMENT, SNAPSHOT_FILE_PIECE);
-    ASSERT(piece != NULL);
-    return piece;
-}
-
-static ssize_t read_stream(void *stream, uint8_t *ret_piece, uint64_t offset)
+static ssize_t read_stream(void *stream, uint8_t **piece, uint64_t offset)
 {
     if (fseeko(stream, (off_t) offset, SEEK_SET) != 0) {
         return ferror(stream) ? -1 : 0;
     }
-    const size_t size = fread(ret_piece, 1, SNAPSHOT_FILE_PIECE, stream);
+    const size_t size = fread(*piece, 1, SNAPSHOT_FILE_PIECE, stream);
     return ferror(stream) ? -1 : (ssize_t) size;
 }
 
@@ -83,7 +75,7 @@ static struct pass pass_begin(const struct snapshot_file *f, struct snapshot_rea
                               const char *activity)
 {
     struct pass p = {.reader = reader,
-                     .piece = snapshot_file_piece_new(),
+                     .piece = xmalloc(SNAPSHOT_FILE_PIECE),
                      .digest = EVP_MD_CTX_new(),
                      .summed = BLOCK + f->rows_size + padding(f),
                      .progress = {.sink = f->progress, .activity = activity, .total = f->size}};
@@ -105,18 +97,19 @@ static void pass_end(struct pass *p, uint8_t ret_sum[SNAPSHOT_FILE_SUM_SIZE])
 /* Only the last piece of a file is short. */
 static bool next_piece(struct pass *p)
 {
+    uint8_t *piece = p->piece;
     const ssize_t size = p->offset % SNAPSHOT_FILE_PIECE != 0
                              ? 0
-                             : p->reader.read(p->reader.self, p->piece, p->offset);
+                             : p->reader.read(p->reader.self, &piece, p->offset);
     if (size <= 0) {
         p->number = size < 0 ? errno : 0;
         return false;
     }
-    p->rest = bytes_of(p->piece, (size_t) size);
+    p->rest = bytes_of(piece, (size_t) size);
     const size_t summed = u64_min(p->rest.size, p->summed - u64_min(p->summed, p->offset));
-    int done = EVP_DigestUpdate(p->digest, p->piece, summed);
+    int done = EVP_DigestUpdate(p->digest, piece, summed);
     ASSERT(done == 1);
-    p->crc = p->takes_crc ? crc32c(p->crc, p->piece, summed) : 0;
+    p->crc = p->takes_crc ? crc32c(p->crc, piece, summed) : 0;
     p->offset += p->rest.size;
     progress_add(&p->progress, p->rest.size);
     return true;
@@ -388,11 +381,12 @@ int snapshot_file_follow(struct snapshot_reader reader, uint64_t size,
 {
     struct snapshot_file f = {.name = "", .size = size};
     char head[BLOCK + 1] = "";
-    uint8_t *piece = snapshot_file_piece_new();
-    if (reader.read(reader.self, piece, 0) >= BLOCK) {
+    uint8_t *room = xmalloc(SNAPSHOT_FILE_PIECE);
+    uint8_t *piece = room;
+    if (reader.read(reader.self, &piece, 0) >= BLOCK) {
         memcpy(head, piece, BLOCK);
     }
-    free(piece);
+    free(room);
     int err = parse_head(&f, head, NULL);
     if (err != OK) {
         return err;

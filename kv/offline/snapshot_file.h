@@ -65,15 +65,12 @@ MUST_USE int snapshot_file_check(FILE *stream, const char *name, struct progress
 MUST_USE int snapshot_file_open(FILE *stream, const char *name, struct snapshot_file *ret_file,
                                 struct error *error);
 
-/* Reads a file in pieces. `offset` is a multiple of their size, and `ret_piece` is from
- * snapshot_file_piece_new. The result is as from pread. */
+/* Reads a file in pieces, at an `offset` that is a multiple of their size. It fills `*piece`, or
+ * points it to memory that it lends until the next call. The result is as from pread. */
 struct snapshot_reader {
-    ssize_t (*read)(void *self, uint8_t *ret_piece, uint64_t offset);
+    ssize_t (*read)(void *self, uint8_t **piece, uint64_t offset);
     void *self;
 };
-
-/* Memory for one piece, aligned for direct I/O. The caller frees it. */
-uint8_t *snapshot_file_piece_new(void);
 
 /* Like snapshot_file_check, for a file of Synod that is still being written and will have this
  * size. It reads from front to back. The file may end in a CRC (SnapshotRequest.synod_crc);

@@ -1,8 +1,8 @@
 /*
  * snapshot_sink.h - writes a snapshot to a file as it arrives, and checks it meanwhile.
  *
- * A second thread reads back from the disk what has been written, so the check ends soon after the
- * download. Both bypass the page cache, where a node on this machine keeps its values.
+ * Threads write the file, read it back from the disk and check it, so the check ends soon after the
+ * download. They bypass the page cache, where a node on this machine keeps its values.
  *
  * Blocking. Thread: the caller's.
  */
