@@ -302,14 +302,19 @@ out:
     return err;
 }
 
-/* Only the state itself can show that it is damaged, so a try with the cache is not the last. */
-static int restore_state(const struct node_data_options *o, struct node_data *data,
-                         struct error *error)
+static void open_heads(const struct node_data_options *o, struct node_data *data)
 {
     if (o->device == NULL && !o->read_only && store_persists(o->state_store)) {
         record_heads_open(&data->heads, o->dir,
                           (struct heads_source){data->state, data->state_path});
     }
+}
+
+/* Only the state itself can show that it is damaged, so a try with the cache is not the last. */
+static int restore_state(const struct node_data_options *o, struct node_data *data,
+                         struct error *error)
+{
+    open_heads(o, data);
     if (data->heads.store != NULL) {
         if (!o->state_damaged && restore_rows(o, data, NULL) == OK) {
             return OK;
@@ -484,6 +489,9 @@ static bool is_alone(const struct node_data *data)
 static int renew_state(const struct node_data_options *o, struct node_data *data,
                        struct error *error)
 {
+    if (data->heads.path == NULL) {
+        open_heads(o, data); /* the state did not even open */
+    }
     record_heads_drop(&data->heads);
     store_close(data->state);
     data->state = NULL;

@@ -77,3 +77,15 @@ def test_a_start_skips_the_values_and_takes_no_cache_that_is_wrong():
         do(c, "defrag")
         put(c, 80)
         wait_for(lambda: not heads.exists(), "a small state to drop the cache")
+
+
+def test_a_state_that_does_not_open_takes_its_cache_with_it():
+    with Cluster(nodes=1) as c:
+        heads = Path(c[1].data_dir, "heads")
+        c.start()
+        c.put("a", "1")
+        c.kill()
+        shutil.copytree(Path(c[1].data_dir, "state/series"), heads)
+        Path(c[1].data_dir, "state/CURRENT").write_text("nonsense")
+        c.start()
+        assert not heads.exists()
