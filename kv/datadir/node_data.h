@@ -78,6 +78,7 @@ struct node_view {
     uint32_t peer; /* 0: none */
     struct store_iter *rows;
     struct blob *next_key; /* NULL: the first */
+    uint64_t records_left; /* that its meta row announces, and no chunk has had yet */
 };
 
 /* A snapshot that comes to this node. */

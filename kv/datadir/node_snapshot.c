@@ -79,6 +79,21 @@ static void skip_records(struct store_iter *it, const struct snapshot_job *job)
     }
 }
 
+/* A start from DIR/heads does not count the records of the database, and every receiver would
+ * refuse a wrong number. So the sender has to notice it. */
+static int count_row(struct node_view *view, struct bytes key, struct bytes value)
+{
+    struct row_meta meta = {0};
+    int err = OK;
+    if (key.size == ROW_META_KEY_SIZE && key.data[0] == ROW_META) {
+        err = row_meta_parse(value, &meta);
+        view->records_left = meta.records;
+    } else if (key.size > 0 && key.data[0] == ROW_RECORD) {
+        err = view->records_left-- > 0 ? OK : ERR_CORRUPT;
+    }
+    return err;
+}
+
 /* The next rows go into the chunk, or (NULL) into the job's scan. */
 static int view_walk(struct node_view *view, struct snapshot_job *job, struct buf *chunk)
 {
@@ -98,6 +113,7 @@ static int view_walk(struct node_view *view, struct snapshot_job *job, struct bu
             struct bytes rest;
             node_snapshot_put_row(chunk, key, value);
             err = job->skims ? row_open(key, value, &rest) : OK;
+            err = err != OK ? err : count_row(view, key, value);
         } else {
             err = scan_row(&job->scan, key, value);
             job->bytes = bytes;
@@ -107,6 +123,7 @@ static int view_walk(struct node_view *view, struct snapshot_job *job, struct bu
     blob_unref(view->next_key);
     view->next_key = job->last ? NULL : blob_copy(store_iter_key(it));
     err = err != OK ? ERR_CORRUPT : store_iter_error(it); /* the start has read every version */
+    err = err == OK && job->last && view->records_left > 0 ? ERR_CORRUPT : err;
     store_iter_pause(it);
     return err;
 }

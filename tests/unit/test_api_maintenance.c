@@ -291,6 +291,30 @@ TEST(test_api_snapshot_restores_the_state_of_its_beginning)
     expect_restored(&status);
 }
 
+/* A start from DIR/heads does not read the records, so it cannot notice that. */
+TEST(test_api_snapshot_of_a_database_that_has_lost_a_delete_reports_damage)
+{
+    static const uint8_t value[LARGE];
+    const struct revision gone = {1, 0};
+    const struct row_record record = {.key = bytes_str("a"),
+                                      .create = 1,
+                                      .version = 1,
+                                      .value = bytes_of(value, LARGE)};
+    struct blob *row = blob_new(row_record_size(&record));
+    (void) row_record_write(gone, &record, row->data);
+    write_history();
+    (void) hash(0); /* it waits for a flush */
+    overwrite(gone, row);
+    blob_unref(row);
+    (void) snapshot_ask();
+    while (node.take_err == OK) {
+        front_settle();
+        assert_ok(job_do());
+        node_turn();
+    }
+    assert_int_equal(node.take_err, ERR_CORRUPT);
+}
+
 TEST(test_api_snapshot_of_an_empty_state_is_its_head)
 {
     const struct replica_status status = node_status();

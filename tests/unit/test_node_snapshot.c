@@ -77,6 +77,22 @@ TEST(test_node_snapshot_gives_each_peer_the_rows_that_came)
     expect_read(9, 4096, chunk_of(1, test.rows_count), true);
 }
 
+/* A start from DIR/heads does not read the records, so it cannot notice that. */
+TEST(test_node_snapshot_of_a_database_that_has_lost_a_delete_reports_damage)
+{
+    const struct snapshot_job read = {.kind = SNAPSHOT_READ, .peer = 7, .bytes_max = 4096};
+    uint8_t key[STATE_ROW_KEY_SIZE];
+    struct store_batch *batch = store_batch_new();
+    assert_int_equal(write_chunk(chunk_of(0, test.rows_count), true), OK);
+    assert_int_equal(run((struct snapshot_job){.kind = SNAPSHOT_SWITCH}), OK);
+    state_row_key((struct revision){1, 0}, key);
+    store_batch_put(batch, bytes_of(key, sizeof key), bytes_str("old"));
+    assert_ok(store_write(data.state, batch, true));
+    store_batch_free(batch);
+    assert_int_equal(run((struct snapshot_job){.kind = SNAPSHOT_OPEN, .peer = 7}), OK);
+    assert_int_equal(run(read), ERR_STATE_DAMAGED);
+}
+
 TEST(test_node_snapshot_that_is_cut_or_changed_at_any_byte_is_refused)
 {
     struct value *whole = chunk_of(0, test.rows_count);

@@ -27,7 +27,7 @@ static void view_take(const struct view_table *t, struct view *v, const struct c
     v->index = state_applied(t->ctx->state) + (applier_entry_open(t->applier) ? 1 : 0);
     v->skims = call->kind == CALL_SNAPSHOT && call->revision == VIEW_SKIMS;
     v->scan = scan_begin(t->ctx->state, v->skims ? 0 : call->revision);
-    v->bytes = 0;
+    v->bytes = v->bytes_read = 0;
 }
 
 static void on_readable(void *owner, struct call *call)
@@ -187,7 +187,10 @@ void view_table_job_done(struct view_table *t, struct snapshot_job *job)
     v->busy = false;
     v->scan = job->scan;
     v->bytes += job->bytes;
-    if (call == NULL) {
+    v->bytes_read += job->kind == SNAPSHOT_READ ? v->chunk->bytes.size : 0;
+    if (v->bytes_read > v->bytes) {
+        t->ctx->fatal = ERR_CORRUPT; /* the database has records that the index does not know */
+    } else if (call == NULL) {
         view_close(t, v);
     } else if (v->scan.up_to > 0 && v->scan.up_to < v->scan.compact_revision) {
         call_table_reply(t->calls, call, ERR_COMPACTED, NULL);

@@ -26,6 +26,7 @@ struct view {
     uint64_t until_us; /* in VIEW_READING, when the view is given up */
     struct scan scan;
     uint64_t bytes;
+    uint64_t bytes_read;        /* of `bytes`, in the chunks so far */
     bool skims;                 /* the scan skips the records, and `bytes` begins with theirs */
     struct value *chunk;        /* the rows of the last job */
     struct replica_view answer; /* what the last reply points to */
