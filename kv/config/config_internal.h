@@ -1,7 +1,8 @@
 /*
  * config_internal.h - what the parts of the configuration share: the file as a flat list of items
- * (config_yaml.c), reading values (config_value.c), rules between values (config_check.c), and
- * warnings (config_warning.c).
+ * (config_yaml.c), taking those items (config_items.c), reading values (config_value.c), rules
+ * between values (config_check.c), one member's view (config_node.c), and warnings
+ * (config_warning.c).
  */
 #ifndef SYNOD_KV_CONFIG_CONFIG_INTERNAL_H
 #define SYNOD_KV_CONFIG_CONFIG_INTERNAL_H
@@ -35,6 +36,13 @@ enum {
     CONFIG_TAGS_MAX = 16,   /* %TAG directives */
     CONFIG_TEXT_MAX = 4096, /* bytes of a name or a value: enough for any path */
     CONFIG_WORD_MAX = 255,  /* characters of a key, name, host */
+};
+
+/* The number of rows in the table of keys. */
+#define CONFIG_ONE_BYTE(...) 0,
+enum {
+    CONFIG_KEYS_COUNT =
+        sizeof((char[]) {CONFIG_KEYS(CONFIG_ONE_BYTE, CONFIG_ONE_BYTE, CONFIG_ONE_BYTE)})
 };
 
 /* What a frame to a peer holds beside values: the heads of PEER_ENTRIES_MAX entries. */
@@ -92,6 +100,13 @@ MUST_USE int config_address_parse(const char *text, struct arena *a,
 
 bool config_address_equal(const struct config_address *a, const struct config_address *b);
 
+/* Sets the keys and members that the items name. Errors: ERR_INVALID. */
+MUST_USE int config_items_set(const struct config_source *s, struct config *c,
+                              const struct config_item *items, uint32_t count);
+
+/* Makes `m` the member that runs here, and expands the paths for it. Errors: ERR_INVALID. */
+MUST_USE int config_self_set(struct config *c, const struct config_member *m, struct buf *error);
+
 /* Checks what holds between values. Errors: ERR_INVALID. */
 MUST_USE int config_check(const struct config_source *s, const struct config *c);
 
@@ -100,5 +115,9 @@ uint32_t config_key_find(const char *section, const char *key);
 
 /* The number or flag at a row. */
 uint64_t config_number(const struct config *c, uint32_t row);
+
+/* These set the value at a row. The text must live as long as `c`. */
+void config_number_set(struct config *c, uint32_t row, uint64_t number);
+void config_text_set(struct config *c, uint32_t row, const char *text);
 
 #endif
