@@ -278,7 +278,7 @@ int cli_fail_result(struct cli *cli, const struct client_result *result);
 int cli_make_range(struct cli *cli, const struct cli_args *args, bool prefix, bool from_key,
                    struct ProtobufCBinaryData *ret_key, struct ProtobufCBinaryData *ret_end);
 
-/* ---- cli_serve.c ---- */
+/* ---- cli_serve.c and serve_options.c ---- */
 
 /* Checks --first-revision; if it is given, it replaces *revision. Gives an exit code. */
 int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *revision);

@@ -1,0 +1,80 @@
+/*
+ * serve_options.h - turns a configuration and the flags of `synod serve` into the server's options.
+ */
+#ifndef SYNOD_KV_CLI_NODE_SERVE_OPTIONS_H
+#define SYNOD_KV_CLI_NODE_SERVE_OPTIONS_H
+
+#include "kv/cli/cli_internal.h"
+#include "kv/cli/node/cli_cluster.h"
+#include "kv/config/config.h"
+#include "kv/config/etcd/etcd_node.h"
+#include "kv/server/server.h"
+
+/* The flags, as indexes into cli_args.values. */
+enum {
+    SERVE_CONFIG,
+    SERVE_NODE,
+    SERVE_DATA_DIR,
+    SERVE_JOIN,
+    SERVE_NAME,
+    SERVE_PEER,
+    SERVE_CLIENT,
+    SERVE_LISTEN_PEER,
+    SERVE_LISTEN_CLIENT,
+    SERVE_LISTEN_METRICS,
+    SERVE_TLS_DIR,
+    SERVE_TRACE,
+    SERVE_LOG_LEVEL,
+    SERVE_LOG_FORMAT,
+    SERVE_CHECK,
+    SERVE_INIT,
+    SERVE_WAIT_FOR_INIT,
+    SERVE_INIT_DELAY,
+    SERVE_FIRST_REVISION,
+    SERVE_LOCAL_CLUSTER,
+    SERVE_HELP_CONFIG,
+};
+
+/* What the options point to. */
+struct serve {
+    struct cli *cli;
+    const struct cli_args *args;
+    uint32_t changes; /* that the last reload has found */
+    struct config *config;
+    struct server_options options;
+    struct configuration file;
+    struct ticket ticket;
+    struct cluster_buttons buttons;
+    const struct etcd_node *etcd; /* NULL unless etcd's flags describe the node */
+};
+
+static inline const char *text_or(const struct cli_args *args, uint32_t flag, const char *otherwise)
+{
+    return args->values[flag].set ? args->values[flag].text : otherwise;
+}
+
+/* Whether the command may make a founder's directory. */
+static inline bool may_found(const struct cli_args *args)
+{
+    return args->values[SERVE_INIT].set || args->values[SERVE_WAIT_FOR_INIT].set;
+}
+
+/* Fills s->options for the member s->config->self. Returns an exit code. */
+int serve_map_options(struct cli *cli, const struct cli_args *args, struct serve *s);
+
+/* Fills only the options that a restore needs to make a data directory. Returns an exit code. */
+int serve_map_directory(struct cli *cli, const struct cli_args *args, struct serve *s);
+
+/* Sets the CONFIG_RELOADED_KEYS that are numbers. No thread but the loop may read these options. */
+void serve_map_reloaded(const struct config *c, struct server_options *o);
+
+/* Sets the TLS options for the member c->self. The addresses in `o` must be set. */
+void serve_map_tls(struct cli *cli, const struct config *c, const struct cli_args *args,
+                   struct server_options *o);
+
+struct tls_files serve_peer_files(const struct config *c);
+
+/* Returns the `client` of a member that has URLs. `client_urls` may be NULL. */
+const char *serve_urls_text(struct cli *cli, bool peer_https, const char *client_urls);
+
+#endif
