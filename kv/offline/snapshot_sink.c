@@ -107,7 +107,8 @@ static void write_pieces(void *self)
             s->write_errno = errno;
             break;
         }
-        (void) pass_on(s, STAGE_WRITE, offset + size, false); /* an unchecked file is written, too */
+        (void) pass_on(s, STAGE_WRITE, offset + size,
+                       false); /* an unchecked file is written, too */
     }
     (void) pass_on(s, STAGE_WRITE, offset, true);
 }

@@ -1,11 +1,11 @@
 /*
  * test_snapshot_sink.c - files that are larger than the sink's ring.
  */
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "kv/api/snapshot_head.h"
 #include "kv/offline/snapshot_sink.h"
@@ -59,6 +59,7 @@ static bool passes(void)
     char path[32];
     struct snapshot_file found = {0};
     FILE *stream = tmpfile();
+    ASSERT(stream != NULL);
     (void) snprintf(path, sizeof path, "/proc/self/fd/%d", fileno(stream));
     struct snapshot_sink *sink = snapshot_sink_new(fileno(stream), path);
     for (size_t at = 0; at < file_size; at += PART_SIZE) {
