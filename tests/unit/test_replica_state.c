@@ -430,7 +430,11 @@ TEST(test_replica_physical_compaction_is_answered_when_done)
     node_start_leading();
     node_put_now(1, "a", "1");
     node_put_now(2, "a", "2");
-    choose_call(10, API_COMPACT(3, .physical = true));
+    const struct replica_write_args args = {.call = 10, .deadline_us = node.now_us + 1000};
+    assert_ok(node_write(args, API_COMPACT(3, .physical = true)));
+    node_turn();
+    node_choose_next();
+    node_pass(100000); /* once it is applied, it waits beyond its deadline */
     assert_null(node_answer(10));
     node_settle();
     assert_string_equal(node_answer(10), "compact rev=3");

@@ -194,6 +194,7 @@ void result_queue_add_write(struct result_queue *q, struct call *call, struct st
 {
     if (result->err == OK && result->released > 0) {
         call_hold(call, q, on_compacting_call_end, result);
+        timer_clear(&q->ctx->wheel, &call->timer); /* the sweep takes as long as it has keys */
         stage_clock_enter(q->clock, &call->stages, STAGE_DISK);
         list_push_back(&q->compactions, &call->node);
     } else {
