@@ -15,11 +15,12 @@
 #include "consensus/consensus.h"
 #include "consensus/message.h"
 
-enum { TRACE_BUFFER_MAX = 1024 * 1024, TRACE_BUFFER_FLUSH = 64 * 1024 };
+enum { TRACE_BUFFER_MAX = 16 * 1024 * 1024, TRACE_BUFFER_FLUSH = 64 * 1024 };
 
 struct trace_json {
     int fd;
     bool broken;
+    bool full; /* the pipe took no more at the last flush, so only the next turn tries again */
     struct buf buf;
 };
 
@@ -29,10 +30,13 @@ static void emit(void *ctx, const struct trace_event *event)
     if (t->broken) {
         return;
     }
-    if (t->buf.size >= TRACE_BUFFER_FLUSH) {
+    if (t->buf.size >= TRACE_BUFFER_FLUSH && !t->full) {
         trace_json_flush(t);
     }
-    ERR_IGNORE(trace_json_format(event, &t->buf)); /* the flush above made room */
+    if (trace_json_format(event, &t->buf) != OK) {
+        DIAG_WARN("the trace ends here: its reader is %d MiB behind", TRACE_BUFFER_MAX >> 20);
+        t->broken = true;
+    }
 }
 
 int trace_json_new(const char *path, struct trace_json **ret_trace, struct error *error)
@@ -43,6 +47,8 @@ int trace_json_new(const char *path, struct trace_json **ret_trace, struct error
         return FAIL_ADVISE(error, ERR_IO, CAUSE("trace file %s: %s", path, strerror(errno)),
                            ADVICE("specify a writable file"));
     }
+    /* Not at the open, which has to wait for the reader of a FIFO. An open file cannot refuse. */
+    ERR_IGNORE(fcntl(fd, F_SETFL, O_APPEND | O_NONBLOCK));
     t = xcalloc(1, sizeof *t);
     t->fd = fd;
     buf_init(&t->buf, TRACE_BUFFER_MAX);
@@ -73,6 +79,10 @@ void trace_json_flush(struct trace_json *t)
         if (n < 0 && errno == EINTR) {
             continue;
         }
+        t->full = n < 0 && errno == EAGAIN;
+        if (t->full) {
+            break;
+        }
         if (n < 0) {
             DIAG_WARN("the trace ends here: write: %s", strerror(errno));
             t->broken = true;
@@ -81,7 +91,7 @@ void trace_json_flush(struct trace_json *t)
         buf_consume(&t->buf, (size_t) n);
     }
     if (t->broken) {
-        buf_clear(&t->buf);
+        buf_release(&t->buf);
     }
 }
 

@@ -20,8 +20,8 @@ void trace_json_free(struct trace_json *t); /* flushes; NULL is legal */
 /* The sink to put into consensus_options.trace; valid until free. */
 struct trace_sink trace_json_sink(struct trace_json *t);
 
-/* Writes what is buffered. A failed write drops the rest of the trace and says so once: a trace
- * never stops a node. */
+/* Writes what is buffered, or as much as a pipe takes now. A failed write or a full buffer drops
+ * the rest of the trace and says so once: a trace never stops a node. */
 void trace_json_flush(struct trace_json *t);
 
 /* Appends one event as a line (with '\n'). Errors: ERR_LIMIT. */
