@@ -29,6 +29,9 @@ struct watch_hub *watch_hub_new(const struct watch_options *options)
     list_init(&hub->asking);
     list_init(&hub->holding);
     list_init(&hub->joining);
+    list_init(&hub->dissolving);
+    list_init(&hub->unjudged);
+    list_init(&hub->judged);
     return hub;
 }
 
@@ -82,6 +85,17 @@ static void cohort_enter(struct watcher *w, int64_t next)
     }
 }
 
+/* Takes these cohorts out of hub.cohorts, so that nobody enters them and no reader serves them. */
+static void cohorts_dissolve(struct watch_hub *hub, uint32_t at, uint32_t count)
+{
+    for (uint32_t i = at; i < at + count; i++) {
+        list_push_back(&hub->dissolving, &hub->cohorts[i]->node);
+    }
+    hub->cohorts_count -= count;
+    memmove(hub->cohorts + at, hub->cohorts + at + count,
+            (hub->cohorts_count - at) * sizeof *hub->cohorts);
+}
+
 void cohort_leave(struct watcher *w)
 {
     struct watch_hub *hub = w->stream->hub;
@@ -93,8 +107,10 @@ void cohort_leave(struct watcher *w)
     c->prev_kv_count -= w->prev_kv;
     hub->work += 16;
     if (--c->count == 0) {
-        uint32_t at = cohort_position(hub, c->next);
-        memmove(hub->cohorts + at, hub->cohorts + at + 1, (--hub->cohorts_count - at) * sizeof c);
+        if (!list_node_linked(&c->node)) {
+            cohorts_dissolve(hub, cohort_position(hub, c->next), 1);
+        }
+        list_remove(&c->node);
         draft_release(&c->draft);
         free(c);
     }
@@ -114,14 +130,16 @@ void cohort_advance(struct watch_hub *hub, int64_t revision)
     if (c == NULL) {
         return; /* all were parked */
     }
-    if (ahead != NULL) {
-        struct cohort *smaller = c->count < ahead->count || ahead->draft.changes > 0 ? c : ahead;
-        c = smaller == c ? ahead : c;
-        for (uint32_t left = smaller->count; left > 0; left--) {
-            cohort_enter(cohort_pop(smaller), c->next);
-        }
+    if (ahead == NULL) {
+        c->next = revision + 1;
+        return;
     }
+    struct cohort *smaller = c->count < ahead->count || ahead->draft.changes > 0 ? c : ahead;
+    cohorts_dissolve(hub, cohort_position(hub, smaller->next), 1);
     c->next = revision + 1;
+    for (uint64_t left = u64_min(smaller->count, hub->step); left > 0; left--) {
+        cohort_enter(cohort_pop(smaller), revision + 1);
+    }
 }
 
 /* Cancels the watcher unless its caller may read all of its keys. */
@@ -137,18 +155,24 @@ static void judge(struct watcher *w, const struct state *s)
     }
 }
 
-/* Before any event of a state with other permissions. A new watcher is judged when it joins. */
-static void judge_all(struct watch_hub *hub, const struct state *s)
+/* An event waits until every watcher has been judged at its state or a later one. A round that has
+ * begun is finished first, so that a series of changes cannot stop the events. A new watcher is
+ * judged when it joins. */
+static void judge_some(struct watch_hub *hub, const struct state *s)
 {
-    LIST_FOR_EACH(&hub->streams, at) {
-        LIST_FOR_EACH(&list_entry(at, struct watch_stream, node)->watchers, node) {
-            struct watcher *w = list_entry(node, struct watcher, node);
-            if (w->created_at != 0) {
-                judge(w, s);
-            }
-        }
+    if (list_empty(&hub->unjudged) && hub->auth_changes != auth_changes(s)) {
+        list_splice_back(&hub->unjudged, &hub->judged);
+        hub->auth_changes = auth_changes(s);
+        hub->round_revision = hub->revision;
     }
-    hub->auth_changes = auth_changes(s);
+    for (uint32_t i = 0; i < hub->step && !list_empty(&hub->unjudged); i++) {
+        struct watcher *w = list_entry(list_pop_front(&hub->unjudged), struct watcher, trial);
+        list_push_back(&hub->judged, &w->trial);
+        judge(w, s);
+    }
+    if (list_empty(&hub->unjudged)) {
+        hub->cleared = hub->auth_changes == auth_changes(s) ? hub->revision : hub->round_revision;
+    }
 }
 
 /* Finds the place of a watcher that is new, was parked, or whose cohort cannot go on. */
@@ -159,6 +183,7 @@ static void join(struct watch_hub *hub, struct watcher *w, const struct state *s
         floor = state_compact_revision(s); /* so that all nodes answer alike */
         w->created_at = hub->revision;
         w->next = w->start == 0 ? hub->revision + 1 : w->start;
+        list_push_back(&hub->judged, &w->trial);
         judge(w, s);
         w->denied_at_once = w->denial != OK;
         watcher_ready(w);
@@ -192,7 +217,7 @@ static int64_t reader_task(const struct watch_hub *hub, uint32_t reader)
             return 0;
         }
     }
-    return next <= hub->revision ? next : 0;
+    return next <= hub->cleared ? next : 0;
 }
 
 static bool reader_can_run(const struct watch_hub *hub, uint32_t i)
@@ -206,11 +231,13 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
     ASSERT(state_revision(s) >= hub->revision);
     hub->revision = state_revision(s);
     hub->now_us = now_us;
-    if (hub->auth_changes != auth_changes(s)) {
-        judge_all(hub, s);
+    hub->step = history_step(s);
+    judge_some(hub, s);
+    if (hub->cohorts_count > 0 && hub->cohorts[0]->next < history_floor(s)) {
+        cohorts_dissolve(hub, 0, cohort_position(hub, history_floor(s)));
     }
-    while (hub->cohorts_count > 0 && hub->cohorts[0]->next < history_floor(s)) {
-        join(hub, cohort_pop(hub->cohorts[0]), s);
+    for (uint32_t i = 0; i < hub->step && !list_empty(&hub->dissolving); i++) {
+        join(hub, cohort_pop(list_entry(list_first(&hub->dissolving), struct cohort, node)), s);
     }
     for (uint32_t i = 0; i < JOINS_MAX && !list_empty(&hub->joining); i++) {
         join(hub, list_entry(list_pop_front(&hub->joining), struct watcher, waits), s);
@@ -219,19 +246,19 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
         struct watch_reader *reader = &hub->readers[i];
         for (uint64_t end = hub->work + WORK_MAX; hub->work < end && reader_can_run(hub, i);) {
             if (reader->count == 0) {
-                reader_open(reader, s, cohort_at(hub, reader_task(hub, i)));
+                reader_open(reader, s, cohort_at(hub, reader_task(hub, i)), hub->cleared);
                 hub->work += reader->count;
             }
             reader_step(hub, reader, s);
         }
     }
     watch_streams_progress(hub);
-    hub->busy = false;
+    hub->busy = !list_empty(&hub->unjudged) || hub->auth_changes != auth_changes(s);
 }
 
 uint64_t watch_hub_deadline(const struct watch_hub *hub)
 {
-    bool busy = hub->busy || !list_empty(&hub->joining);
+    bool busy = hub->busy || !list_empty(&hub->joining) || !list_empty(&hub->dissolving);
     for (uint32_t i = 0; i < READERS; i++) {
         busy = busy || reader_can_run(hub, i);
     }
@@ -245,10 +272,19 @@ uint64_t watch_hub_deadline(const struct watch_hub *hub)
 
 bool watch_hub_delays_sweep(const struct watch_hub *hub, const struct state *s)
 {
-    uint32_t at = cohort_position(hub, state_revision(s) - SWEEP_PATIENCE);
+    int64_t oldest = state_revision(s) - SWEEP_PATIENCE;
     int64_t compact = state_compact_revision(s);
-    return history_floor(s) < compact && at < hub->cohorts_count &&
-           hub->cohorts[at]->next <= compact;
+    if (history_floor(s) >= compact) {
+        return false;
+    }
+    LIST_FOR_EACH(&hub->dissolving, node) {
+        int64_t next = list_entry(node, const struct cohort, node)->next;
+        if (oldest <= next && next <= compact) {
+            return true;
+        }
+    }
+    uint32_t at = cohort_position(hub, oldest);
+    return at < hub->cohorts_count && hub->cohorts[at]->next <= compact;
 }
 
 struct watch_figures watch_hub_figures(const struct watch_hub *hub)

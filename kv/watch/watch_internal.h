@@ -12,6 +12,9 @@
  *                            -> joining (a revision is too much for one turn)
  *                            -> canceled, until its client has been told
  *
+ * A cohort that merges with another, or that a sweep has overtaken, is dissolved: it stands still,
+ * and some of its watchers join again in each turn.
+ *
  * A revision with many changes is read in parts, over many turns. Its cohort collects the events in
  * a draft, and the watchers get them together when the last part has been read. A watcher that
  * enters the cohort after the first part is late: it gets nothing, and joins again afterwards.
@@ -68,6 +71,7 @@ struct cohort {
     uint32_t count;
     uint32_t prev_kv_count; /* of them */
     struct draft draft;     /* of the revision `next` */
+    struct list_node node;  /* in hub.dissolving; it is in hub.cohorts otherwise */
 };
 
 struct watcher {
@@ -77,6 +81,7 @@ struct watcher {
     struct list_node node;  /* in stream.watchers */
     struct list_node waits; /* in hub.joining, stream.parked, or a list of its cohort's draft */
     struct list_node ready; /* in stream.ready */
+    struct list_node trial; /* in hub.judged or hub.unjudged, once it has joined */
     int64_t id;
     int64_t start;      /* as asked */
     int64_t next;       /* it wants no revision before this one; its cohort may be further */
@@ -174,8 +179,8 @@ struct watch_hub {
     struct rng rng;
     uint64_t now_us;
     int64_t revision;        /* of the state, at the last run */
-    bool busy;               /* a request came since */
-    uint64_t auth_changes;   /* of the state, when all watchers were judged last */
+    bool busy;               /* a request came since, or watchers remain to be judged */
+    uint32_t step;           /* how many watchers a turn judges, or takes out of a cohort */
     struct list streams;     /* by progress_at_us */
     struct list ready;       /* of streams */
     struct list asking;      /* streams with progress_requests */
@@ -183,6 +188,15 @@ struct watch_hub {
     struct list joining;     /* of watchers */
     struct cohort **cohorts; /* by `next`, which no two share */
     uint32_t cohorts_count, cohorts_capacity;
+    struct list dissolving; /* of cohorts */
+
+    /* After a change of permissions, a round judges all watchers again. */
+    struct list unjudged; /* the watchers that this round has not come to */
+    struct list judged;
+    uint64_t auth_changes;  /* of the state, when the last round began */
+    int64_t round_revision; /* of the state, when the last round began */
+    int64_t cleared;        /* the readers deliver no revision after this one */
+
     struct watch_reader readers[READERS];
     struct match *matches; /* of one series */
     uint32_t matches_count, matches_capacity;
@@ -221,7 +235,9 @@ void draft_leave(struct watcher *w);
 void draft_deliver(struct watch_hub *hub, struct draft *d, int64_t revision);
 
 /* watch_reader.c */
-void reader_open(struct watch_reader *reader, const struct state *s, const struct cohort *c);
+/* The page ends at the revision `last`, or earlier. */
+void reader_open(struct watch_reader *reader, const struct state *s, const struct cohort *c,
+                 int64_t last);
 /* Delivers the first revision of the page or adds it to a draft, or wants rows, or drops a page
  * that nobody waits for. */
 void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct state *s);

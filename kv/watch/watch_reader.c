@@ -31,7 +31,8 @@ static void page_add(struct watch_reader *reader, struct revision first, uint32_
     }
 }
 
-void reader_open(struct watch_reader *reader, const struct state *s, const struct cohort *c)
+void reader_open(struct watch_reader *reader, const struct state *s, const struct cohort *c,
+                 int64_t last)
 {
     /* The rest of a page is read in vain when the cohort's streams fill up. So pages begin small.
      */
@@ -44,7 +45,7 @@ void reader_open(struct watch_reader *reader, const struct state *s, const struc
                  (uint32_t) u64_min(changes - c->draft.changes, history_step(s)));
         return;
     }
-    for (int64_t main = c->next; main <= state_revision(s) && reader->count < size; main++) {
+    for (int64_t main = c->next; main <= last && reader->count < size; main++) {
         changes = history_changes(s, main);
         if (changes > history_step(s)) {
             break;

@@ -144,6 +144,7 @@ static void watcher_free(struct watcher *w)
     list_remove(&w->node);
     unlink_node(&w->waits);
     unlink_node(&w->ready);
+    unlink_node(&w->trial);
     queue_clear(w);
     free(w);
 }

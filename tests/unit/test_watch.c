@@ -6,9 +6,10 @@
 #include <string.h>
 
 #include "base/rng.h"
+#include "kv/state/auth/auth.h"
 #include "kv/watch/interval_tree.h"
 #include "kv/watch/watch_feed.h"
-#include "lab/support/api_make.h"
+#include "lab/support/auth_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"
@@ -450,4 +451,106 @@ TEST(test_watch_watchers_come_and_go_between_the_parts_of_a_revision)
     assert_ok(watch_create(other, REQUEST("a", .start_revision = 2)));
     EXPECT("[1@3 canceled][0@3 a-3 b-3 c-3 d-3 e-3 f-3]");
     assert_string_equal(taken(other), "[0@3 created][1@3 created][0@3 a-3 b-3 c-3][1@3 a+2 a-3]");
+}
+
+/* A turn judges or moves two watchers, and all rows are in memory. */
+static void begin_in_steps(void)
+{
+    test.options.step = 2;
+    restart();
+}
+
+static uint32_t occurrences(const char *text, const char *word)
+{
+    uint32_t count = 0;
+    for (; (text = strstr(text, word)) != NULL; text++) {
+        count++;
+    }
+    return count;
+}
+
+/* Puts a key in each of this many turns, and returns how many watchers are behind then. */
+static uint32_t behind_after(uint32_t turns)
+{
+    for (; turns > 0; turns--) {
+        (void) put("z", "");
+        watch_hub_run(hub, test.s, now_us);
+    }
+    return watch_hub_figures(hub).behind;
+}
+
+TEST(test_watch_cohorts_merge_in_steps_and_lose_no_event)
+{
+    begin_in_steps();
+    (void) put("a", "1");
+    for (uint32_t i = 0; i < 10; i++) {
+        WATCH("a", .start_revision = 2);
+        assert_ok(watch_create(other, REQUEST("a")));
+    }
+    watch_hub_run(hub, test.s, now_us);
+    assert_int_equal(watch_hub_figures(hub).behind, 8);
+    assert_ok(compact(put("a", "2")));
+    assert_int_equal(behind_after(1), 6);
+    assert_true(watch_hub_delays_sweep(hub, test.s));
+    assert_int_equal(behind_after(3), 0);
+    assert_int_equal(occurrences(taken(stream), " a+2 a+3]"), 10);
+    assert_int_equal(occurrences(taken(other), "@7 a+3]"), 10);
+}
+
+TEST(test_watch_overtaken_cohort_is_canceled_in_steps)
+{
+    begin_in_steps();
+    for (uint32_t i = 0; i < 5; i++) {
+        WATCH("a");
+    }
+    run();
+    (void) put("a", "1");
+    assert_ok(compact(put("a", "2")));
+    settle();
+    watch_hub_run(hub, test.s, now_us);
+    assert_int_equal(occurrences(taken(stream), "canceled 3]"), 2);
+    run();
+    assert_int_equal(occurrences(taken(stream), "canceled 3]"), 3);
+}
+
+static void apply_as_node(const void *message)
+{
+    struct command command = command_of(message);
+    struct blob *payload = command_payload_new(command.payload, (struct caller){CALLER_NODE, 0});
+    command.tag |= TAG_WITH_CALLER;
+    command.payload = blob_bytes(payload);
+    struct state_result *result = apply(&command);
+    assert_ok(result->err);
+    state_result_free(result);
+    blob_unref(payload);
+}
+
+TEST(test_watch_watchers_are_judged_in_steps_before_any_later_event)
+{
+    struct bytes hash;
+    begin_in_steps();
+    apply_as_node(USER_ADD("root", .hashedpassword = "h"));
+    apply_as_node(USER_GRANT("root", "root"));
+    const struct caller root = auth_login(test.s, bytes_str("root"), &hash);
+    watch_stream_set_caller(other, (struct caller){.user = root.user}); /* by certificate */
+    for (uint32_t i = 0; i < 5; i++) {
+        WATCH("a");
+        assert_ok(watch_create(other, REQUEST("a")));
+    }
+    run();
+    apply_as_node(AUTH_ENABLE);
+    apply_as_node(API_PUT("a", "secret"));
+    for (uint32_t turn = 0; turn < 5; turn++) {
+        assert_null(strstr(taken(other), "a+"));
+        watch_hub_run(hub, test.s, now_us);
+        assert_int_equal(watch_hub_deadline(hub), 0);
+        const char *text = taken(stream);
+        assert_int_equal(occurrences(text, "canceled ERR_USER_EMPTY"), 1);
+        assert_null(strstr(text, "a+"));
+        apply_as_node(ROLE_ADD(filler(1 + turn))); /* such changes do not prolong the round */
+        apply_as_node(API_PUT("a", "later"));
+    }
+    assert_int_equal(occurrences(taken(other), " a+2]"), 5);
+    run();
+    assert_int_equal(occurrences(taken(other), " a+3 a+4 a+5 a+6 a+7]"), 5);
 }
