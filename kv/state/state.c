@@ -99,7 +99,9 @@ bool state_work(struct state *s, uint32_t keys)
         discarded_shed(s, (uint64_t) keys * SHED_PER_KEY);
     }
     bool trimmed = records_trim(&s->mvcc->records);
-    return mvcc_sweep(s->mvcc, keys) || !trimmed || s->discarded != NULL;
+    bool sweeps = mvcc_sweep(s->mvcc, keys);
+    trimmed = mvcc_history_trim(s->mvcc, (uint64_t) keys * SHED_PER_KEY) && trimmed;
+    return sweeps || !trimmed || s->discarded != NULL;
 }
 
 uint64_t state_applied(const struct state *s)

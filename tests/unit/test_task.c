@@ -10,6 +10,7 @@
 #include "base/hash/hash.h"
 #include "kv/state/auth/auth.h"
 #include "kv/state/lease/lease.h"
+#include "kv/state/mvcc/history.h"
 #include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"
@@ -276,6 +277,34 @@ TEST(test_task_long_history_of_one_key_is_swept_in_steps)
     }
     settle();
     assert_int_equal(records(), 1);
+}
+
+/* Revision r changes 2 + r % 2 keys. */
+static void put_wide(void)
+{
+    Api__TxnRequest *txn = API_TXN(
+        API_THEN(API_OP(API_PUT("a", "")), API_OP(API_PUT("b", "")), API_OP(API_PUT("c", ""))));
+    txn->n_success = 2 + (size_t) (state_revision(test.s) + 1) % 2;
+    (void) answer(txn);
+}
+
+TEST(test_task_list_of_wide_revisions_is_trimmed_in_steps)
+{
+    for (uint32_t i = 0; i < KEYS; i++) {
+        put_wide();
+    }
+    assert_ok(compact(4));
+    uint32_t steps = 0;
+    for (; state_work(test.s, 1); steps++) {
+        put_wide();
+        if (steps == 10) {
+            assert_ok(compact(7));
+        }
+        for (int64_t r = history_floor(test.s); r <= state_revision(test.s); r++) {
+            assert_int_equal(history_changes(test.s, r), 2 + r % 2);
+        }
+    }
+    assert_in_range(steps, 2 * (KEYS / 32), KEYS);
 }
 
 TEST(test_task_discarded_states_are_freed_in_steps)

@@ -353,7 +353,7 @@ void state_begin_at(struct state *s, int64_t revision)
     m->revision = revision;
     m->raised = revision;
     mvcc_compact_begin(m, revision);
-    mvcc_history_forget(m);
+    m->floor = revision;
     m->compact_flushed = revision; /* the rows are not these until the sweep is flushed */
 }
 

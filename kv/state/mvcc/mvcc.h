@@ -80,6 +80,8 @@ struct mvcc {
     struct revision *wide; /* the last change of each revision from there on that has several */
     uint32_t wide_count;
     uint32_t wide_capacity;
+    uint32_t wide_moved; /* while it is trimmed: after this many elements, */
+    uint32_t wide_gap;   /* this many places are unused */
 
     /* Compaction. A sweep runs through all keys; a compaction that comes meanwhile takes effect at
      * once for the rest of the keys and has another sweep behind this one. */
@@ -168,7 +170,9 @@ void mvcc_resume(struct mvcc *m);
 /* ---- mvcc_history.c ---- */
 
 void mvcc_history_add(struct mvcc *m, struct revision change); /* in order */
-void mvcc_history_forget(struct mvcc *m); /* raises the floor to the compact revision */
+/* Forgets what is below the floor, and moves at most `count` of the revisions above it for that.
+ * Returns whether there was nothing to do. */
+bool mvcc_history_trim(struct mvcc *m, uint64_t count);
 
 /* ---- mvcc_compact.c ---- */
 

@@ -104,7 +104,7 @@ bool mvcc_sweep(struct mvcc *m, uint32_t keys)
     if (!m->sweeping || m->garbage_count >= GARBAGE_MAX || garbage_read(m, m->sweep_revision)) {
         return false; /* the end of the next flush, or of that result, is an event */
     }
-    mvcc_history_forget(m);
+    m->floor = m->compact;
     /* If this sweep waited for the readers of each later compaction, it might never end. */
     bool later = m->compact > m->sweep_revision && !garbage_read(m, m->compact);
     int64_t at = later ? m->compact : m->sweep_revision;

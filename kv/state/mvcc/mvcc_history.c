@@ -8,11 +8,16 @@
 
 #include "kv/state/mvcc/mvcc.h"
 
+static struct revision *wide_at(const struct mvcc *m, uint32_t at)
+{
+    return &m->wide[at < m->wide_moved ? at : at + m->wide_gap];
+}
+
 /* Where the revision is in `wide`, or belongs. */
 static uint32_t wide_position(const struct mvcc *m, int64_t revision)
 {
     uint32_t at;
-    LOWER_BOUND(at, m->wide_count, m->wide[at].main < revision);
+    LOWER_BOUND(at, m->wide_count, wide_at(m, at)->main < revision);
     return at;
 }
 
@@ -30,7 +35,8 @@ uint32_t history_changes(const struct state *s, int64_t revision)
 {
     const struct mvcc *m = s->mvcc;
     uint32_t at = wide_position(m, revision);
-    return at < m->wide_count && m->wide[at].main == revision ? (uint32_t) m->wide[at].sub + 1 : 1;
+    bool wide = at < m->wide_count && wide_at(m, at)->main == revision;
+    return wide ? (uint32_t) wide_at(m, at)->sub + 1 : 1;
 }
 
 uint32_t history_step(const struct state *s)
@@ -59,19 +65,27 @@ void mvcc_history_add(struct mvcc *m, struct revision change)
     if (change.sub == 0 || change.main < m->floor) {
         return;
     }
-    if (m->wide_count == 0 || m->wide[m->wide_count - 1].main != change.main) {
-        ARRAY_GROW(m->wide, m->wide_count, m->wide_capacity);
+    if (m->wide_count == 0 || wide_at(m, m->wide_count - 1)->main != change.main) {
+        ARRAY_GROW(m->wide, m->wide_count + m->wide_gap, m->wide_capacity);
         m->wide_count++;
     }
-    m->wide[m->wide_count - 1] = change;
+    *wide_at(m, m->wide_count - 1) = change;
 }
 
-void mvcc_history_forget(struct mvcc *m)
+bool mvcc_history_trim(struct mvcc *m, uint64_t count)
 {
-    m->floor = m->compact;
-    uint32_t gone = wide_position(m, m->floor);
-    if (gone > 0) {
-        m->wide_count -= gone;
-        memmove(m->wide, m->wide + gone, m->wide_count * sizeof *m->wide);
+    if (m->wide_gap == 0) {
+        if (m->wide_count == 0 || m->wide[0].main >= m->floor) {
+            return true;
+        }
+        m->wide_gap = wide_position(m, m->floor);
+        m->wide_count -= m->wide_gap;
+        m->wide_moved = 0;
     }
+    struct revision *to = m->wide + m->wide_moved;
+    count = u64_min(count, m->wide_count - m->wide_moved);
+    memmove(to, to + m->wide_gap, count * sizeof *to);
+    m->wide_moved += (uint32_t) count;
+    m->wide_gap = m->wide_moved == m->wide_count ? 0 : m->wide_gap;
+    return false;
 }
