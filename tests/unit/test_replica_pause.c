@@ -126,6 +126,66 @@ TEST(test_replica_pause_costs_no_lease_and_not_the_deadline_of_its_call)
     assert_int_equal(node.engine.proposed_count, node.engine.chosen + 1); /* the expiry */
 }
 
+static void keep_alive(uint64_t call, int64_t lease)
+{
+    const struct replica_keep_alive_args args = {call, UINT64_MAX, .lease = lease};
+    assert_ok(replica_keep_alive(node.replica, &args));
+}
+
+/* Returns the TTL that a keep-alive was answered with, or -1 if it has no answer yet. */
+static int64_t renewed(uint64_t call)
+{
+    for (uint32_t i = 0; i < node.replies_count; i++) {
+        if (node.replies[i].call == call) {
+            assert_ok(node.replies[i].err);
+            return node.replies[i].renewed.ttl;
+        }
+    }
+    return -1;
+}
+
+TEST(test_replica_pause_committed_renewal_is_answered_unless_its_lease_may_end_first)
+{
+    start();
+    propose(FIRST - 1, UINT64_MAX, API_GRANT(8, 5));
+    node_choose_next();
+    propose(FIRST, UINT64_MAX, API_DELETE("k/", ALL_KEYS));
+    propose(FIRST + 1, UINT64_MAX, API_REVOKE(8));
+    propose(FIRST + 2, UINT64_MAX, API_GRANT(9, 6));
+    for (int64_t lease = 7; lease <= 9; lease++) {
+        keep_alive(FIRST + (uint64_t) lease, lease);
+    }
+    node_turn();
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_int_equal(renewed(FIRST + 7), -1);
+        node_choose_next();
+        turn_after(0);
+    }
+    assert_null(node_answer(FIRST));
+    assert_int_equal(renewed(FIRST + 7), 2);
+    assert_int_equal(renewed(FIRST + 8), -1);
+    assert_int_equal(renewed(FIRST + 9), -1);
+    while (replica_busy(node.replica)) {
+        turn_after(0);
+    }
+    node_settle();
+    assert_int_equal(renewed(FIRST + 8), 0);
+    assert_int_equal(renewed(FIRST + 9), 6);
+}
+
+TEST(test_replica_pause_renewals_take_few_places_in_the_window)
+{
+    start();
+    propose(FIRST, UINT64_MAX, API_DELETE("k/", ALL_KEYS));
+    node_choose_next();
+    for (uint64_t call = FIRST + 1; call <= FIRST + 20; call++) {
+        keep_alive(call, 7);
+        turn_after(100000);
+    }
+    assert_null(node_answer(FIRST));
+    assert_in_range(node.engine.proposed_count - node.engine.chosen, 5, 8);
+}
+
 TEST(test_replica_pause_flush_of_many_tombstones_gets_time_before_the_disk_hangs)
 {
     static char key[100000]; /* 80 of these may take 2 s */

@@ -380,10 +380,10 @@ TEST(test_task_late_timers_are_corrected_in_steps_while_leases_go)
     }
 }
 
-TEST(test_task_user_is_admitted_to_a_list_of_many_leases_in_steps)
+/* Grants many leases and enables users. Returns one who may not touch the key of lease KEYS. */
+static struct caller grant_many_and_log_in(void)
 {
     struct bytes hash;
-    struct state_result *result = NULL;
     grant_many();
     const void *const setting[] = {
         USER_ADD("root", .hashedpassword = "h"),
@@ -396,7 +396,47 @@ TEST(test_task_user_is_admitted_to_a_list_of_many_leases_in_steps)
         const struct command command = command_of(setting[i]);
         apply_quiet(&command);
     }
-    const struct caller alice = auth_login(test.s, bytes_str("alice"), &hash);
+    return auth_login(test.s, bytes_str("alice"), &hash);
+}
+
+static void foresee(const void *message)
+{
+    const struct command command = command_of(message);
+    leases_foresee(test.s, &command);
+}
+
+TEST(test_task_renewal_is_certain_until_a_command_may_end_its_lease_or_its_permission)
+{
+    struct state_result *result = NULL;
+    for (uint32_t i = 0; i < KEYS; i++) {
+        (void) put(key_of(i), "v");
+    }
+    const struct caller alice = grant_many_and_log_in();
+    const struct bytes delete = api_bytes(API_DELETE("k/", ALL_KEYS), &test.arena);
+    struct blob *payload = command_payload_new(delete, (struct caller) {.user = CALLER_NODE});
+    const struct command paused = command_take(TAG_DELETE | TAG_WITH_CALLER, payload);
+    assert_int_equal(step(&paused, &result), ERR_BUSY);
+    leases_foresee(test.s, &paused);
+    foresee(API_REVOKE(1));
+    foresee(API_PUT("a", "", .lease = 2));
+    foresee(API_TXN(API_ELSE(API_OP(API_TXN(API_THEN(API_OP(API_PUT("a", "", .lease = 3))))))));
+    struct command batch =
+        command_of(API_NEW(LeaseBatch, lease_batch, .ids = (int64_t[]) {4, 5}, .n_ids = 2));
+    leases_foresee(test.s, &batch);
+    assert_true(leases_will_renew(test.s, alice, 5));
+    batch.tag = TAG_LEASE_EXPIRE;
+    leases_foresee(test.s, &batch);
+    for (int64_t id = 1; id <= KEYS + 1; id++) {
+        assert_int_equal(leases_will_renew(test.s, alice, id), id > 5 && id < KEYS);
+    }
+    foresee(USER_DELETE("alice"));
+    assert_false(leases_will_renew(test.s, alice, 6));
+}
+
+TEST(test_task_user_is_admitted_to_a_list_of_many_leases_in_steps)
+{
+    struct state_result *result = NULL;
+    const struct caller alice = grant_many_and_log_in();
     const struct bytes list = api_bytes(LIST_LEASES, &test.arena);
     uint32_t steps = 0;
     while (state_read(test.s, alice, TAG_LEASE_LIST, list, &result) == ERR_BUSY) {

@@ -8,7 +8,10 @@
 enum {
     RENEW_IDS_MAX = 2048,
     COLLECT_MIN_US = 5000,   /* after a renewal of n leases, the next waits n * n times this */
-    COLLECT_MAX_US = 100000, /* no renewal waits longer */
+    COLLECT_MAX_US = 100000, /* no renewal waits longer, unless a command has paused */
+    /* Each renewal behind a paused command keeps a place in the window, so there must be few. */
+    COLLECT_PAUSED_US = 400000,
+    FORESEE_BYTES = 256 * 1024, /* of entries in one turn, give or take an entry */
     EXPIRE_PAUSE_US = 10000,
     TTL_MIN = 2, /* seconds; etcd grants this with its default election timeout */
 };
@@ -33,6 +36,14 @@ struct blob *lessor_grant_new(const struct lessor *l, struct bytes request)
 
 /* Renewals. */
 
+static void rider_reply(struct lessor *l, struct call *rider, int err)
+{
+    int64_t ttl = leases_ttl(l->ctx->state, rider->lease);
+    struct replica_reply *reply = call_table_reply(l->calls, rider, err, NULL);
+    reply->renewed.ttl = ttl;
+    reply->renewed.revision = state_revision(l->ctx->state);
+}
+
 /* If `err` is OK, the state is the one right after the renewal. */
 static void on_renewed(void *owner, struct call *call, int err)
 {
@@ -40,11 +51,44 @@ static void on_renewed(void *owner, struct call *call, int err)
     struct state *state = l->ctx->state;
     LIST_FOR_EACH_SAFE(&call->riders, node, after) {
         struct call *rider = list_entry(node, struct call, node);
-        int64_t ttl = leases_ttl(state, rider->lease);
-        int own_err = err != OK ? err : auth_check_lease(state, rider->caller, rider->lease);
-        struct replica_reply *reply = call_table_reply(l->calls, rider, own_err, NULL);
-        reply->renewed.ttl = ttl;
-        reply->renewed.revision = state_revision(state);
+        rider_reply(l, rider,
+                    err != OK ? err : auth_check_lease(state, rider->caller, rider->lease));
+    }
+}
+
+/* K6: the renewal is committed, and no timer starts before it is applied. So the lease will live
+ * even longer than this answer says. */
+static void answer_early(struct lessor *l, struct call *renewal)
+{
+    LIST_FOR_EACH_SAFE(&renewal->riders, node, after) {
+        struct call *rider = list_entry(node, struct call, node);
+        if (leases_will_renew(l->ctx->state, rider->caller, rider->lease)) {
+            rider_reply(l, rider, OK);
+        }
+    }
+}
+
+/* Looks for this node's renewals among the committed entries that a paused command holds up. A
+ * client gives up a lease whose keep-alive has no answer within the TTL. */
+static void foresee(struct lessor *l)
+{
+    const struct context *ctx = l->ctx;
+    struct entry entry;
+    size_t bytes = 0;
+    while (l->paused_command != 0 && bytes < FORESEE_BYTES && l->foreseen < log_commit(ctx->log) &&
+           log_entry(ctx->log, l->foreseen + 1, &entry) == OK) {
+        const struct batch *batch = write_queue_applying(l->writes, entry.value);
+        struct command command;
+        size_t cursor = 0;
+        for (uint32_t position = 0; value_next(entry.value, &cursor, &command); position++) {
+            struct call *call = batch == NULL ? NULL : batch_call(batch, position);
+            if (call != NULL && call->on_done == on_renewed) {
+                answer_early(l, call);
+            }
+            leases_foresee(ctx->state, &command);
+        }
+        bytes += entry.value->bytes.size;
+        l->foreseen++;
     }
 }
 
@@ -77,8 +121,9 @@ static void renew(struct lessor *l)
     ASSERT(count <= l->collected_count);
     l->collected_count = 0;
     l->collected_deadline_us = 0;
-    l->renew_at_us =
-        l->ctx->now_us + u64_min((uint64_t) count * count * COLLECT_MIN_US, COLLECT_MAX_US);
+    uint64_t wait_us = u64_min((uint64_t) count * count * COLLECT_MIN_US, COLLECT_MAX_US);
+    uint64_t paused_us = u64_min(l->tick_us - l->paused_us, COLLECT_PAUSED_US);
+    l->renew_at_us = l->ctx->now_us + u64_max(wait_us, paused_us);
 }
 
 void lessor_keep_alive(struct lessor *l, struct call *call,
@@ -123,6 +168,7 @@ static uint64_t held_up_us(struct lessor *l)
     if (command == 0 || command != l->paused_command) {
         l->paused_command = command;
         l->paused_us = l->ctx->now_us;
+        l->foreseen = state_applied(l->ctx->state);
     }
     return l->ctx->now_us - l->paused_us;
 }
@@ -167,6 +213,7 @@ void lessor_tick(struct lessor *l)
     ASSERT(l->stopped_us <= ctx->now_us);
     leases_tick(ctx->state, ctx->now_us - l->stopped_us);
     grace_tick(l, passed_us, connected);
+    foresee(l);
     l->tick_us = ctx->now_us;
     l->leader = ctx->leader;
     l->connected_us = connected ? ctx->now_us : l->connected_us;

@@ -37,13 +37,15 @@ struct lessor {
 
     uint64_t paused_command; /* the value of state_paused_command at the last tick */
     uint64_t paused_us;      /* the first tick with that value */
+    uint64_t foreseen;       /* the last entry that leases_foresee has seen since then */
 };
 
 void lessor_init(struct lessor *l);
 
 /* Returns the payload for the log that a client's request for a lease becomes. */
 struct blob *lessor_grant_new(const struct lessor *l, struct bytes request);
-/* Answers the call when a renewal of its lease has been applied. */
+/* Answers the call when a renewal of its lease has been applied, or is committed behind a paused
+ * command and certain to succeed. */
 void lessor_keep_alive(struct lessor *l, struct call *call,
                        const struct replica_keep_alive_args *args);
 

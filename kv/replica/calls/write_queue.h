@@ -109,9 +109,10 @@ void write_queue_configuration_ended(struct write_queue *q);
 /* Ends the batches that a newly installed snapshot may contain, and fails their calls. */
 void write_queue_state_replaced(struct write_queue *q);
 
-/* The applier calls these three for each entry. The first returns NULL if the value is not a batch
- * of this node. The second returns the call that waits for the command at this position, or NULL.
- * The third needs every call of the batch to have been detached. */
+/* The applier calls these three for each entry, and the first two may be called for any committed
+ * one. The first returns NULL if the value is not a batch of this node. The second returns the call
+ * that waits for the command at this position, or NULL. The third needs every call of the batch to
+ * have been detached. */
 struct batch *write_queue_applying(struct write_queue *q, const struct value *value);
 struct call *batch_call(const struct batch *b, uint32_t position);
 void write_queue_applied(struct write_queue *q, struct batch *b);

@@ -27,6 +27,12 @@ struct blob *lease_renew_new(int64_t *ids, uint32_t count);
 /* For the first few of the leases whose timers have run out. */
 struct blob *lease_expire_new(const struct state *s);
 
+/* While state_paused_command stays the same and is not 0, the caller may show that command and all
+ * committed ones after it, in order and without a gap. leases_will_renew then says whether a
+ * renewal that comes next is certain to succeed. */
+void leases_foresee(struct state *s, const struct command *command);
+bool leases_will_renew(const struct state *s, struct caller caller, int64_t id);
+
 /* Starts the timers of the leases that were granted, renewed or restored since the last call. The
  * caller reads the clock after those events, so a pause of the process shortens no lease (K6). */
 void leases_tick(struct state *s, uint64_t now_us);

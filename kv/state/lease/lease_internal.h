@@ -3,6 +3,7 @@
  *
  *     lease.c         the part: requests
  *     lease_keys.c    the keys of one lease
+ *     lease_outlook.c renewals behind a paused command
  *     lease_rows.c    rows written and restored; the journal of renewals
  *     lease_timer.c   this node's timers
  */
@@ -33,6 +34,7 @@ struct lease {
     int64_t ttl;      /* seconds */
     struct lease_keys keys; /* the index's own copies */
     uint64_t writer; /* names a user who may write all keys, or is 0: see auth_rules.c */
+    uint64_t doubted; /* see lease_outlook.c */
 };
 
 /* How far a command that ends leases has come. */
@@ -48,6 +50,7 @@ struct leases {
     const struct list_node *admitted; /* in `all`: how far the caller of a listing is checked */
     uint64_t renewal;       /* the last number given; it never repeats, though an id may */
     uint64_t expiries;
+    uint64_t all_doubted; /* see lease_outlook.c */
 
     struct list all; /* in the order in which this process got them */
     uint64_t serial;
