@@ -73,7 +73,7 @@ asan-test:
 
 # The C tests that start threads, and process tests that give each thread of a node some work.
 THREADED_C := contract/test_store_contract contract/test_logstore_contract unit/test_store_leveldb \
-              unit/test_transport
+              unit/test_snapshot_sink unit/test_transport
 THREADED_PROCESS := backup dead_disk heal large maintenance names rebuild scrub service snapshot \
                     stop tls users
 tsan-test:
