@@ -345,6 +345,19 @@ TEST(test_answer_feeder_sorted_answer_gives_way_to_one_that_needs_its_memory)
     assert_non_null(strstr(deaf->text, "other clients need its memory"));
 }
 
+TEST(test_answer_feeder_small_answers_that_are_not_read_keep_no_sorted_one_waiting)
+{
+    node.options.results_bytes_max = 8 * 1024;
+    start();
+    for (int i = 0; i < 12; i++) {
+        (void) stalled(CLIENT_RANGE, API_RANGE("k007"));
+    }
+    assert_true(front.connection.large_bytes > node.options.results_bytes_max);
+    struct front_call *sorted = front_unary(CLIENT_RANGE, SORTED(VALUE));
+    pass_seconds(FEED_STALL_US / SECOND - 2);
+    assert_answer(sorted, read_whole(TAG_RANGE, SORTED(VALUE)));
+}
+
 TEST(test_answer_feeder_call_that_is_cancelled_in_any_turn_leaves_no_work)
 {
     start();

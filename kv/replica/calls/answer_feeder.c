@@ -13,7 +13,8 @@ enum {
     EVICT_WANTED_US = 100 * 1000, /* a page may lie idle this long while other feeds wait */
     EVICT_US = 1000 * 1000,       /* and this long otherwise */
     REVIEW_US = 1000 * 1000,
-    SMALL_BYTES = 16 * 1024, /* giving up a smaller result would not be worth its memory */
+    /* Giving up a smaller result would not be worth its memory, so nobody may wait for it. */
+    SMALL_BYTES = 16 * 1024,
 };
 
 /* From FEED_ADMITTED on, a feed counts among the pages of its client. */
@@ -28,7 +29,7 @@ struct answer_feed {
     struct list_node node;       /* in the list of its phase, unless it is idle or being fetched */
     struct state_result *result; /* NULL once it has failed */
     struct fetch *fetch;         /* the rows that are on their way, or NULL */
-    size_t bytes;                /* the memory of the result, without a page */
+    size_t bytes;                /* the memory of the result, without a page; 0 if it is small */
     size_t offset;               /* how much of the page has been read; it outlasts an eviction */
     uint64_t used_us;            /* when the client last read, or got something to read */
     uint64_t delayed_us;         /* for how long others have waited for it */
@@ -124,7 +125,7 @@ struct answer_feed *answer_feed_new_take(struct answer_feeder *a, struct state_r
                                   .client = client,
                                   .user = user,
                                   .result = result,
-                                  .bytes = result->bytes,
+                                  .bytes = result->bytes > SMALL_BYTES ? result->bytes : 0,
                                   .used_us = a->ctx->now_us};
     list_push_back(&a->open, &feed->open);
     result_queue_begin_sending(a->results, feed->bytes);
@@ -262,7 +263,7 @@ static int feed_harm(const struct answer_feed *feed)
     if (state_stream_delays_sweep(a->ctx->state, feed->result)) {
         return ERR_COMPACTED;
     }
-    return feed->bytes > SMALL_BYTES && result_queue_waits_for_senders(a->results) ? ERR_LIMIT : OK;
+    return feed->bytes > 0 && result_queue_waits_for_senders(a->results) ? ERR_LIMIT : OK;
 }
 
 static void review(struct answer_feeder *a)
