@@ -772,8 +772,10 @@ size_t grpc_queued(const struct grpc *g)
 
 size_t grpc_memory(const struct grpc *g)
 {
-    const size_t held_up =
-        g->gzip == NULL ? 0 : grpc_gzip_memory(g->gzip) + blob_bytes(g->gzip_rest).size + g->backlog.cap;
+    size_t held_up = 0;
+    if (g->gzip != NULL) {
+        held_up = grpc_gzip_memory(g->gzip) + blob_bytes(g->gzip_rest).size + g->backlog.cap;
+    }
     return g->kept + g->received + g->out.cap + map_size(&g->calls) * CALL_MEMORY + g->in_session +
            held_up;
 }

@@ -98,13 +98,13 @@ static struct blob *plain_receive(struct grpc *g, struct grpc_call *call, struct
     return message;
 }
 
-/* Goes on with g->gzip. Returns the message once it is inflated, and fails the call if it is bad. */
+/* Goes on with g->gzip. Returns the message once it is inflated. A bad one fails the call. */
 static struct blob *gzip_run(struct grpc *g, struct grpc_call *call)
 {
     struct blob *message = NULL;
     size_t unlimited = SIZE_MAX;
-    const int err = grpc_gzip_run(
-        g->gzip, g->limits.inflate_budget != NULL ? g->limits.inflate_budget : &unlimited, &message);
+    size_t *budget = g->limits.inflate_budget != NULL ? g->limits.inflate_budget : &unlimited;
+    const int err = grpc_gzip_run(g->gzip, budget, &message);
     if (err == ERR_AGAIN) {
         return NULL;
     }
