@@ -14,7 +14,7 @@
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 
-enum { NAME_BYTES_MAX = 64, DELAYED_PERCENT_MIN = 20 };
+enum { NAME_BYTES_MAX = 64, DELAYED_PERCENT_MIN = 20, WORK_PERCENT_MIN = 10 };
 
 /* Whether the text begins with a C1 control, or with a character that turns or breaks the line. */
 static bool begins_with_control(struct bytes text)
@@ -68,11 +68,21 @@ static const Api__ClientLoad *most(const Api__NodeLoad *load, size_t offset)
     return found;
 }
 
+/* The rates decay slowly, so refusals alone may be those of a flood that has ended. */
+static bool is_throttled(const Api__ClientLoad *c)
+{
+    return c->delayed > 0 && c->delayed >= c->calls / (100 / DELAYED_PERCENT_MIN) &&
+           (c->waiting > 0 || (c->refused > 0 && c->work_percent >= WORK_PERCENT_MIN));
+}
+
 static void explain_calls(struct findings *list, const char *who, const Api__NodeLoad *load)
 {
-    const Api__ClientLoad *c = most(load, offsetof(Api__ClientLoad, delayed));
-    if (c == NULL || (c->waiting == 0 && c->refused == 0) ||
-        c->delayed < c->calls / (100 / DELAYED_PERCENT_MIN)) {
+    const Api__ClientLoad *c = NULL;
+    for (size_t i = 0; i < u64_min(load->n_clients, WHY_CLIENTS_MAX); i++) {
+        const Api__ClientLoad *other = load->clients[i];
+        c = is_throttled(other) && (c == NULL || other->work_percent > c->work_percent) ? other : c;
+    }
+    if (c == NULL) {
         return;
     }
     findings_add(list, FINDING_WARNING, who,

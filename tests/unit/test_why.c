@@ -88,3 +88,25 @@ TEST(test_why_round_trips_are_those_of_peers_that_are_heard)
     members[1].answers = false;
     assert_string_equal(why_round_trips(&known, &arena), "-");
 }
+
+/* A client's rates decay over some seconds after it has left, or has slowed down. */
+TEST(test_why_names_the_client_that_overloads_now_and_not_one_that_has_stopped)
+{
+    Api__ClientLoad past = API__CLIENT_LOAD__INIT;
+    Api__ClientLoad present = API__CLIENT_LOAD__INIT;
+    Api__NodeLoad load = API__NODE_LOAD__INIT;
+    past.name = PB_DATA(bytes_str("past"));
+    past.work_percent = 1;
+    past.calls = past.delayed = past.refused = 200;
+    present.name = PB_DATA(bytes_str("present"));
+    present.work_percent = 99;
+    present.calls = present.delayed = present.waiting = 50;
+    load.clients = (Api__ClientLoad *[]) {&past, &present};
+    load.n_clients = 2;
+    known.load = &load;
+    assert_non_null(strstr(finding(), "present causes 99% of the load"));
+    present.delayed = present.waiting = 0;
+    assert_string_equal(finding(), "");
+    past.waiting = 1;
+    assert_non_null(strstr(finding(), "past causes 1% of the load"));
+}
