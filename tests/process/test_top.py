@@ -169,6 +169,30 @@ def test_with_tls_and_users_only_the_lists_need_a_login():
         top(UNREACHABLE, "no node responds", *tls)
 
 
+def test_it_asks_again_if_a_full_node_closes_its_connection():
+    dropped = []
+
+    class Doorman(socketserver.BaseRequestHandler):
+        """It closes the first connection after its request, and passes the others on."""
+
+        def handle(self):
+            if not dropped:
+                dropped.append(self.request.recv(65536))
+                return
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", c[1].client_port)) as node:
+                while data := (source := select.select([self.request, node], [], [])[0][0]).recv(65536):
+                    (self.request if source is node else node).sendall(data)
+
+    with Cluster(nodes=1) as c, socketserver.ThreadingTCPServer(("127.0.0.1", 0), Doorman) as server:
+        c.start()
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            result = synod("top", "--once", "--endpoints", "%s:%d" % server.server_address)
+        finally:
+            server.shutdown()
+        assert dropped and result.returncode == OK, result
+
+
 def test_without_tls_no_password_goes_to_the_port_of_a_dead_member():
     need_localhost()
     heard = []

@@ -18,6 +18,7 @@
 enum {
     ROUND_MS = 1000,
     ROUND_WAIT_MS = 400, /* for the slowest node; after ROUND_MS more, its last view is void */
+    RETRIES_MAX = 2,
     BUCKETS_MAX = 64,
     FOLLOW_MS = 2000,
     FOLLOW_KEYS_MAX = 10000,
@@ -299,19 +300,27 @@ static bool is_sound(const Api__NodeView *v)
            is_sound_tally(v->figures->log_syncs);
 }
 
+static void look(struct top_node *n);
+
 static void on_look(void *ctx, const struct client_result *result)
 {
     struct top_node *n = ctx;
     struct top *t = n->top;
-    struct arena *arena = &n->arenas[n->turn ^= 1];
-    arena_reset(arena);
-    const Api__NodeView *v = cli_unpack_to(result, &api__node_view__descriptor, arena);
+    const Api__NodeView *v = NULL;
+    if (result->outcome == CLIENT_OK) { /* the answer takes the memory of n->before */
+        struct arena *arena = &n->arenas[n->turn ^= 1];
+        arena_reset(arena);
+        v = cli_unpack_to(result, &api__node_view__descriptor, arena);
+    }
     n->asked_ms = 0;
     n->outcome = result->outcome;
     t->changed = t->changed || !t->round_open;
     if (n->as_user && result->outcome == CLIENT_REFUSED) {
         n->guest_only = true; /* a wrong password must not hide the cluster */
-        n->turn ^= 1;
+    } else if (result->status == GRPC_UNAVAILABLE && result->failure == CLIENT_FAILURE_OTHER &&
+               result->outcome != CLIENT_TIMED_OUT && n->retries < RETRIES_MAX) {
+        n->retries++; /* a full node may close a connection before it has read the request */
+        look(n);
     } else if (result->outcome == CLIENT_TIMED_OUT) {
         node_hang_up(n, "no response in time"); /* TCP may take minutes to find a mended network */
     } else if (!is_sound(v)) {
@@ -568,6 +577,7 @@ uint64_t top_step(struct top *t)
         t->round_ms = now_ms;
         t->round_open = true;
         FOR_NODES(t, n) {
+            n->retries = 0;
             if (n->endpoint[0] != '\0') {
                 look(n);
             }

@@ -34,6 +34,7 @@ struct top_node {
     bool as_user;    /* the Look under way logs in, for the names of clients */
     bool guest_only; /* such a Look has failed */
     uint8_t outcome; /* enum client_outcome, of the last Look that has ended */
+    uint8_t retries; /* of the Look in this round */
     char error[512];
 };
 
