@@ -422,6 +422,13 @@ void api_set_deadline(struct api_call *call, uint64_t timeout_us)
         call->api->node.clock_us + u64_min(timeout_us, call->api->options.request_timeout_us);
 }
 
+bool api_keep_deadline(struct api_call *call)
+{
+    const uint64_t used_us = call->api->node.clock_us - call->began_us;
+    api_set_deadline(call, call->timeout_us - u64_min(used_us, call->timeout_us));
+    return used_us < call->timeout_us;
+}
+
 /* Of etcd's calls (its packages end in "pb") a learner takes only Status, Snapshot and
  * serializable reads, as in etcd. api_execute decides about reads. */
 static bool learner_takes(const struct api_method *m)
@@ -601,8 +608,11 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
         api_finish(call, GRPC_INTERNAL, "a unary call carries one request message");
         return;
     }
-    api_set_deadline(call, call->timeout_us); /* only now: until here the client took the time */
-    api_start(call);
+    if (api_keep_deadline(call)) {
+        api_start(call);
+    } else {
+        api_finish(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
+    }
 }
 
 static void on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct bytes text,

@@ -124,8 +124,9 @@ static void reads_resume(struct api_connection *c)
         struct api_call *call =
             container_of(list_pop_front(&c->reads_waiting), struct api_call, node);
 
-        api_set_deadline(call, UINT64_MAX); /* it was its client that took time */
-        int err = call->stream == NULL && api_given_up(call) ? ERR_TIMEOUT : api_submit(call);
+        api_set_deadline(call, UINT64_MAX); /* a stream has a timer for its client's timeout */
+        const bool wanted = call->stream != NULL || (api_keep_deadline(call) && !c->abandoned);
+        int err = wanted ? api_submit(call) : ERR_TIMEOUT;
         if (err != OK) {
             api_fail(call, err);
         }

@@ -77,6 +77,10 @@ void api_mark_dirty(struct api_connection *c);
  * are set. Errors: those of replica_read. */
 MUST_USE int api_read(struct api_call *call);
 
+/* Starts the request timeout anew for a call that has waited for its client or its turn. The
+ * client's own timeout has been running since the call began. Returns false if that is over. */
+MUST_USE bool api_keep_deadline(struct api_call *call);
+
 /* The call will get a reply, from the replica or from the queue before it. */
 void api_count_submitted(struct api_call *call);
 

@@ -73,6 +73,42 @@ TEST(test_api_share_nothing_begins_for_a_client_that_has_given_up)
     assert_int_equal(map_size(&api_services(front.api)->abandoned), 0);
 }
 
+TEST(test_api_share_the_time_for_a_request_to_come_in_counts_toward_its_deadline)
+{
+    front.timeout_us = UINT64_C(100) * MS;
+    struct front_call *late = front_open(CLIENT_PUT);
+    struct front_call *parked = front_open(CLIENT_PUT);
+    front_send(late, API_PUT("late", "1"));
+    front_send(parked, API_PUT("parked", "1"));
+    front_settle();
+    front_pass(UINT64_C(60) * MS);
+    front_send(parked, NULL);
+    front_settle();
+    front_pass(UINT64_C(60) * MS);
+    assert_int_equal(parked->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(puts_applied(), CALLS_MAX);
+    front_send(late, NULL);
+    assert_int_equal(puts_applied(), CALLS_MAX);
+    assert_int_equal(late->status, GRPC_DEADLINE_EXCEEDED);
+}
+
+TEST(test_api_share_a_read_that_waits_behind_another_keeps_its_deadline)
+{
+    (void) puts_applied();
+    front.reads_stalled = true;
+    front.connection.reads_max = 1;
+    const struct front_call *first = front_unary(CLIENT_RANGE, API_RANGE("a"));
+    front.timeout_us = UINT64_C(100) * MS;
+    const struct front_call *second = front_unary(CLIENT_RANGE, API_RANGE("a"));
+    front_settle();
+    front_pass(UINT64_C(60) * MS);
+    grpc_cancel(front.client, first->id);
+    front_settle();
+    assert_int_equal(second->status, FRONT_OPEN);
+    front_pass(UINT64_C(60) * MS);
+    assert_int_equal(second->status, GRPC_UNAVAILABLE);
+}
+
 TEST(test_api_share_an_operator_passes_a_full_replica_and_a_full_queue)
 {
     for (uint32_t i = 0; i < WAITING_MAX; i++) {
