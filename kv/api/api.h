@@ -116,6 +116,12 @@ struct api_options {
 /* The part of a connection that belongs to share/api_intake.h. */
 struct api_intake_place {
     struct list_node inflating;
+    struct list_node node; /* in api_intake.waiting, or in api_intake.turns */
+    uint64_t turn_us;      /* when its turn began */
+    size_t bytes;          /* of its partial requests, as counted last */
+    size_t json_bytes;     /* of the large ones in JSON */
+    uint32_t turn_granted; /* how many requests had a grant when its turn began; 0: it has none */
+    bool json_granted;
 };
 
 /* A client's connection, embedded by its owner, who has the socket. To be read by api*.c only. */
@@ -198,6 +204,9 @@ MUST_USE int api_connection_feed(struct api_connection *c, struct bytes in);
 
 /* Feed nothing until, after more output, this is false again. */
 bool api_connection_full(const struct api_connection *c);
+
+/* Returns how much the next read should take, which is at most `size`. */
+size_t api_connection_read_size(const struct api_connection *c, size_t size);
 
 /* The client has closed its side. False: close now. Else it may still wait for answers. */
 bool api_connection_feed_end(struct api_connection *c);

@@ -245,6 +245,7 @@ void api_connection_took(struct api_connection *c, int err)
 {
     c->failed = c->failed || err != OK;
     api_share_fed(c);
+    api_intake_count(c);
     count(c);
     api_mark_dirty(c);
 }
@@ -306,6 +307,7 @@ struct bytes api_connection_output(struct api_connection *c)
         api_gateway_write(c->exchange, u64_min(chunk_size(c), JSON_CHUNK));
         out = http1_output(&c->http1);
     }
+    api_intake_count(c);
     count(c);
     return out;
 }

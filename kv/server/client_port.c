@@ -279,7 +279,8 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
     (void) suggested;
     bool wait = c->paused ||
                 (c->clients->strangers_us >= TURN_HANDSHAKES_US && list_node_linked(&c->stranger));
-    *ret_buf = uv_buf_init((char *) c->clients->read_buffer, wait ? 0 : READ_BUFFER_SIZE);
+    const size_t size = wait ? 0 : api_connection_read_size(&c->api, READ_BUFFER_SIZE);
+    *ret_buf = uv_buf_init((char *) c->clients->read_buffer, (unsigned) size);
 }
 
 /* Turns *in into what the client says. False: that is its last word. */
@@ -340,7 +341,7 @@ static void client_end(struct client *c, bool orderly)
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct client *c = stream->data;
-    c->paused = n == READ_BUFFER_SIZE;
+    c->paused = n > 0 && (size_t) n == buf->len;
     if (n == 0 || n == UV_ENOBUFS) {
         return;
     }

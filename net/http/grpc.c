@@ -199,9 +199,8 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
     if (call != NULL && call->http != NULL) {
         http2_receive(call->http, bytes_of(data, size));
         grpc_expect(g, nghttp2_session_consume_connection(session, size));
-    } else if (call != NULL && call->held) {
-        call->unconsumed += size;
-        grpc_expect(g, nghttp2_session_consume_connection(session, size));
+    } else if (call != NULL && (call->held || call->unconsumed > 0 || g->rationed)) {
+        grpc_window_used(g, call, size);
     } else {
         grpc_expect(g, nghttp2_session_consume(session, stream, size));
     }
@@ -255,6 +254,9 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) {
         if (frame->hd.type == NGHTTP2_RST_STREAM) {
             reset_received(g, frame->hd.stream_id);
+        } else if (frame->hd.type == NGHTTP2_SETTINGS &&
+                   (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
+            grpc_window_settled(g);
         }
         return 0;
     }
@@ -470,7 +472,7 @@ static int session_new(struct grpc *g)
     }
     /* Closed streams are of use to the priority tree of RFC 7540 only. */
     nghttp2_option_set_no_closed_streams(option, 1);
-    nghttp2_option_set_no_auto_window_update(option, 1); /* for grpc_hold */
+    nghttp2_option_set_no_auto_window_update(option, 1); /* see grpc_window.c */
     /* No rate tells an attack from a busy client, so reset_received judges the resets. */
     nghttp2_option_set_stream_reset_rate_limit(option, RATE_UNLIMITED, RATE_UNLIMITED);
     /* Each call that ends early leaves DATA in flight, which nghttp2 would count as suspicious. */
@@ -507,6 +509,7 @@ static int grpc_new(const struct grpc_callbacks *callbacks, const struct grpc_li
     map_init(&g->calls, (size_t) limits->streams_max * 2);
     buf_init(&g->out, OUT_MAX);
     buf_init(&g->backlog, SIZE_MAX);
+    list_init(&g->ungranted);
     g->chunk = OUT_CHUNK;
     arena_init(&g->block.arena, BLOCK_ARENA_CHUNK, limits->headers_max * (size_t) 2);
     int err = session_new(g);
@@ -723,19 +726,6 @@ void grpc_cancel(struct grpc *g, uint32_t id)
         call->ended = true;
         call->user = NULL;
         grpc_reset(g, call, NGHTTP2_CANCEL);
-    }
-}
-
-void grpc_hold(struct grpc *g, uint32_t id, bool held)
-{
-    struct grpc_call *call = grpc_find_open(g, id);
-    if (call == NULL) {
-        return;
-    }
-    call->held = held;
-    if (!held && call->unconsumed > 0) {
-        grpc_expect(g, nghttp2_session_consume_stream(g->session, (int32_t) id, call->unconsumed));
-        call->unconsumed = 0;
     }
 }
 

@@ -236,6 +236,25 @@ void grpc_cancel(struct grpc *g, uint32_t call);
  * bytes come. Other calls go on. A call that is gone is legal. */
 void grpc_hold(struct grpc *g, uint32_t call, bool held);
 
+/* Server: while a connection is rationed, the window of its streams is this size. A message of at
+ * least this size is large, and comes no further until it is granted. */
+enum { GRPC_RATION = 16 * 1024 };
+
+bool grpc_ration(struct grpc *g, bool rationed); /* returns whether that is a change */
+
+/* Grants the oldest large message that has no grant yet, if at least `size_min` bytes of it have
+ * come. Returns whether it has. */
+bool grpc_grant(struct grpc *g, size_t size_min);
+
+/* The messages that have come in part. */
+struct grpc_partial {
+    size_t bytes;     /* the memory of all of them */
+    uint32_t granted; /* how many have a grant */
+    bool waiting;     /* a large one has none */
+};
+
+struct grpc_partial grpc_partial(const struct grpc *g);
+
 /* Remembers a pointer with the call, also when grpc_broken; a call that is gone is legal. */
 void grpc_call_set_user(struct grpc *g, uint32_t call, void *user);
 void *grpc_call_user(struct grpc *g, uint32_t call); /* NULL when the call is gone */

@@ -4,6 +4,7 @@
  * grpc.c         life of a connection, its calls, nghttp2's callbacks, input and output
  * grpc_message.c messages: cut out of DATA, and packed into DATA
  * grpc_gzip.c    inflates a compressed message
+ * grpc_window.c  flow control of what is received
  * grpc_server.c  request headers, answers, shutdown
  * grpc_client.c  requests, response headers
  * http2.c        a server's requests that are not gRPC
@@ -24,6 +25,7 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/err.h"
+#include "base/list.h"
 #include "base/map.h"
 #include "net/http/grpc.h"
 
@@ -54,13 +56,16 @@ struct grpc_call {
     bool more;          /* which may have some */
     bool held;          /* grpc_hold */
     bool may_gzip;      /* server: its grpc-encoding is gzip */
-    size_t unconsumed;  /* bytes received while it is held */
+    size_t unconsumed;  /* bytes received while it is held, or waits for a grant */
 
     /* The message being received. */
     uint8_t prefix[GRPC_PREFIX_SIZE];
     uint8_t prefix_size;
     size_t message_size;  /* received so far */
     struct blob *message; /* larger than that, and not larger than announced */
+    struct list_node ungranted; /* server: linked while it is large and has no grant */
+    bool granted;
+    bool widened; /* a grant has enlarged the stream's window */
 
     /* Messages to be sent. */
     struct grpc_out *out_first;
@@ -120,6 +125,11 @@ struct grpc {
     uint32_t pulled;             /* of the calls */
     struct grpc_block block;
 
+    /* Server: see grpc_ration. */
+    bool rationed;
+    struct list ungranted; /* of struct grpc_call, the oldest message first */
+    uint32_t granted;
+
     /* Server: the input stands still while a message waits for limits.inflate_budget. */
     struct grpc_gzip *gzip; /* that message, or NULL */
     uint32_t gzip_call;
@@ -176,6 +186,15 @@ void grpc_message_resume(struct grpc *g, struct grpc_call *call);
 int grpc_message_write(struct grpc *g, struct grpc_call *call, size_t size) MUST_USE;
 /* Drops queue and partial message. */
 void grpc_message_clear(struct grpc *g, struct grpc_call *call);
+
+/* ---- grpc_window.c */
+
+/* So many bytes of the call's DATA have been handled. */
+void grpc_window_used(struct grpc *g, struct grpc_call *call, size_t size);
+/* The call's large message is complete, or dropped. */
+void grpc_window_message_end(struct grpc *g, struct grpc_call *call);
+/* The other end has acknowledged settings. */
+void grpc_window_settled(struct grpc *g);
 
 /* ---- grpc_server.c */
 

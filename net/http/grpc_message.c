@@ -56,6 +56,9 @@ static bool message_begin(struct grpc *g, struct grpc_call *call)
         return false;
     }
     call->message_size = 0;
+    if (size >= GRPC_RATION && g->server) {
+        list_push_back(&g->ungranted, &call->ungranted);
+    }
     return true;
 }
 
@@ -95,6 +98,9 @@ static struct blob *plain_receive(struct grpc *g, struct grpc_call *call, struct
     }
     g->received -= message->size;
     call->message = NULL;
+    if (message->size >= GRPC_RATION) {
+        grpc_window_message_end(g, call);
+    }
     return message;
 }
 
@@ -291,6 +297,7 @@ void grpc_message_clear(struct grpc *g, struct grpc_call *call)
     if (call->message != NULL) {
         g->received -= call->message->size;
         blob_unref(call->message);
+        grpc_window_message_end(g, call);
         call->message = NULL;
     }
     call->prefix_size = 0;

@@ -25,6 +25,7 @@ static struct sender {
     struct grpc *client; /* NULL: it sends only `wire` */
     struct buf wire;     /* sent, and not read yet */
     bool full;
+    bool frozen; /* nothing more comes */
     uint32_t answered;
 } senders[SENDERS_MAX];
 
@@ -36,6 +37,7 @@ static int setup(void **state)
     (void) state;
     front_make(1);
     front.options.bytes_max = (size_t) 8 * MIB;
+    front.options.grpc.window = 256 * KIB;
     senders_count = 0;
     bytes_peak = 0;
     return 0;
@@ -48,6 +50,7 @@ static int teardown(void **state)
         api_connection_release(&s->connection);
         buf_release(&s->wire);
     }
+    assert_int_equal(front.api->intake.bytes, 0);
     return front_teardown(state);
 }
 
@@ -80,8 +83,9 @@ static void sender_turn(struct sender *s)
         grpc_sent(s->client, out.size);
     }
     s->full = s->full && api_connection_full(&s->connection);
-    if (!s->full && s->wire.size > 0) {
-        const size_t size = u64_min(s->wire.size, READ_BYTES);
+    if (!s->full && !s->frozen && s->wire.size > 0) {
+        const size_t size =
+            u64_min(s->wire.size, api_connection_read_size(&s->connection, READ_BYTES));
         assert_int_equal(api_connection_feed(&s->connection, bytes_of(s->wire.data, size)), OK);
         buf_consume(&s->wire, size);
         s->full = api_connection_full(&s->connection);
@@ -165,4 +169,178 @@ TEST(test_api_intake_connections_share_what_a_turn_may_inflate)
     assert_in_range(turns, TURNS * 3 / 4, 2 * TURNS);
     assert_in_range(bytes_peak, MIB / 2, 3 * MIB);
     assert_false(senders[0].full);
+}
+
+static void on_end(void *ctx, struct grpc *g, uint32_t call, int status, struct bytes text,
+                   bool refused)
+{
+    (void) g;
+    (void) call;
+    (void) text;
+    (void) refused;
+    ((struct sender *) ctx)->answered += status == GRPC_OK;
+}
+
+static struct sender *caller_new(uint64_t address)
+{
+    struct sender *s = sender_new(address);
+    const struct grpc_callbacks callbacks = {.on_end = on_end, .ctx = s};
+    struct grpc_limits limits;
+    grpc_limits_init(&limits);
+    assert_int_equal(grpc_new_client(&callbacks, &limits, "test", &s->client), OK);
+    for (int i = 0; i < 3; i++) { /* for the settings */
+        sender_turn(s);
+    }
+    return s;
+}
+
+static void send_request(struct sender *s, const char *path, struct blob *request)
+{
+    uint32_t call = 0;
+    assert_int_equal(grpc_call(s->client, path, UINT64_MAX, NULL, 0, NULL, &call), OK);
+    assert_int_equal(grpc_call_send(s->client, call, request, true), OK);
+}
+
+/* The calls share the connection frame by frame, so they would all be complete at the very end. */
+static void send_calls(struct sender *s, int count, size_t size)
+{
+    struct blob *request = large_request(size);
+    for (int i = 0; i < count; i++) {
+        send_request(s, CLIENT_RANGE, request);
+    }
+    blob_unref(request);
+}
+
+/* No time passes, so this also shows that no turn has to run out. */
+static void assert_all_answered_within_the_budget(uint64_t count)
+{
+    for (int turns = 0; ranges_answered() < count && turns < 10000; turns++) {
+        turn();
+    }
+    turn();
+    assert_int_equal(ranges_answered(), count);
+    assert_in_range(bytes_peak, front.options.bytes_max / 4, front.options.bytes_max);
+    assert_false(front.api->intake.scarce);
+}
+
+TEST(test_api_intake_large_requests_of_one_connection_wait_for_memory)
+{
+    front_start();
+    struct sender *s = caller_new(1);
+    send_calls(s, 64, (size_t) 500 * KIB);
+    assert_all_answered_within_the_budget(64);
+    send_calls(s, 1, (size_t) 200 * KIB); /* the windows are as large as before */
+    sender_turn(s);
+    assert_true(s->wire.size > GRPC_RATION);
+}
+
+TEST(test_api_intake_large_requests_of_many_connections_wait_for_memory)
+{
+    front_start();
+    for (int i = 0; i < 40; i++) {
+        send_calls(caller_new(1), i % 2 == 0 ? 1 : 3, (size_t) 400 * KIB);
+    }
+    assert_all_answered_within_the_budget(80);
+}
+
+TEST(test_api_intake_large_requests_in_json_wait_for_memory)
+{
+    enum { CONNECTIONS = 32, TEXT = 600 * KIB };
+    static char key[TEXT];
+    memset(key, 'A', TEXT);
+    front_start();
+    for (int i = 0; i < CONNECTIONS; i++) {
+        struct sender *s = sender_new(1);
+        wire_add(s, bytes_str("POST /v3/kv/range HTTP/1.1\r\nHost:\r\nContent-Length: "));
+        assert_ok(buf_printf(&s->wire, "%d\r\n\r\n{\"key\":\"%.*s\"}", TEXT + 10, TEXT, key));
+    }
+    assert_all_answered_within_the_budget(CONNECTIONS);
+}
+
+TEST(test_api_intake_large_writes_wait_outside_while_the_replica_is_full)
+{
+    enum { CONNECTIONS = 40 };
+    static char value[400 * KIB];
+    memset(value, 'v', sizeof value - 1);
+    node.options.calls_max = 2;
+    front.options.bytes_max = (size_t) 16 * MIB;
+    front_start();
+    front.stalled = true;
+    struct blob *request = pb_blob(&API_PUT("a", value)->base);
+    for (int i = 0; i < CONNECTIONS; i++) {
+        send_request(caller_new(1), CLIENT_PUT, request);
+    }
+    blob_unref(request);
+    for (int turns = 0; turns < 1000; turns++) {
+        front.stalled = turns < 500;
+        turn();
+    }
+    for (int i = 0; i < CONNECTIONS; i++) {
+        assert_int_equal(senders[i].answered, 1);
+    }
+}
+
+/* Makes memory scarce with requests from address 1 that stop halfway. */
+static void freeze_many(void)
+{
+    front_start();
+    for (int i = 0; i < 40; i++) {
+        struct sender *s = caller_new(1);
+        send_calls(s, 1, MIB);
+        sender_turn(s);
+        s->frozen = true;
+    }
+}
+
+TEST(test_api_intake_a_client_within_its_share_needs_no_turn)
+{
+    freeze_many();
+    struct sender *polite = caller_new(2);
+    for (uint32_t round = 1; round <= 5; round++) {
+        send_calls(polite, 4, (size_t) 40 * KIB);
+        for (int i = 0; i < 10; i++) {
+            turn();
+        }
+        assert_int_equal(polite->answered, 4 * round);
+    }
+    assert_true(front.api->intake.scarce);
+}
+
+TEST(test_api_intake_requests_that_stop_halfway_keep_nobody_waiting_for_long)
+{
+    freeze_many();
+    struct sender *small = caller_new(1);
+    struct sender *large = caller_new(2);
+    assert_true(front.api->intake.scarce);
+    send_calls(small, 1, KIB);
+    send_calls(large, 1, MIB);
+    for (int waits = 0; waits < 2; waits++) {
+        for (int i = 0; i < 100; i++) {
+            turn();
+        }
+        assert_int_equal(small->answered, 1);
+        assert_true(api_deadline(front.api) <= node.now_us + INTAKE_TURN_US);
+        node.now_us += INTAKE_TURN_US;
+    }
+    assert_int_equal(large->answered, 1);
+}
+
+/* The stream has used more than the whole of its new window, which was not worth an update yet. */
+TEST(test_api_intake_a_stream_goes_on_when_its_window_shrinks)
+{
+    static char key[8 * KIB];
+    uint32_t watch = 0;
+    memset(key, 'k', sizeof key - 1);
+    front_start();
+    struct sender *s = caller_new(1);
+    struct blob *request = pb_blob(&API_WATCH(key)->base);
+    assert_int_equal(grpc_call(s->client, CLIENT_WATCH, UINT64_MAX, NULL, 0, NULL, &watch), OK);
+    for (int i = 0; i < 20; i++) {
+        assert_int_equal(grpc_ration(s->connection.grpc, i >= 10), i == 10);
+        assert_int_equal(grpc_call_send(s->client, watch, request, false), OK);
+        turn();
+        turn();
+    }
+    assert_int_equal(front.api->received_bytes, 20 * request->size);
+    blob_unref(request);
 }

@@ -275,18 +275,26 @@ bool api_gateway_begin(struct api_exchange *e, const struct http1_request *reque
 
 /* ---- The body of a request */
 
+static void reader_free(struct api_exchange *e)
+{
+    api_intake_json(e->connection, json_to_pb_memory(e->gateway->reader), 0);
+    json_to_pb_free(e->gateway->reader);
+    e->gateway->reader = NULL;
+}
+
 /* Takes text up to the end of a message. Errors: ERR_AGAIN, and those that have ended the call. */
 static int request_read(struct api_exchange *e, struct bytes *in)
 {
     struct api_gateway *g = e->gateway;
     struct blob *message;
+    const size_t before = json_to_pb_memory(g->reader);
     if (g->reader == NULL) {
         g->reader = json_to_pb_new(g->types->input, e->connection->api->options.grpc.message_max);
     }
     int err = json_to_pb_feed(g->reader, in, &message);
+    api_intake_json(e->connection, before, json_to_pb_memory(g->reader));
     if (err == OK) {
-        json_to_pb_free(g->reader);
-        g->reader = NULL;
+        reader_free(e);
         g->requests++;
         api_callbacks(e->connection).on_message(e->connection, NULL, e->call_id, message);
         blob_unref(message);
@@ -307,8 +315,7 @@ static void body_end(struct api_exchange *e)
         api_finish(g->call, GRPC_INVALID_ARGUMENT, "unexpected EOF");
         return;
     }
-    json_to_pb_free(g->reader); /* of white space behind the last request; a watch may last */
-    g->reader = NULL;
+    reader_free(e); /* of white space behind the last request; a watch may last */
     if (g->requests > 0 || api_takes_many(g->call) || request_read(e, &empty) == OK) {
         api_callbacks(e->connection).on_half_close(e->connection, NULL, e->call_id);
     }
@@ -422,7 +429,7 @@ static void call_release(struct api_exchange *e)
     blob_unref(g->reply);
     free(g->error);
     json_size_free(g->measure);
-    json_to_pb_free(g->reader);
+    reader_free(e);
     buf_release(&g->pulled);
     buf_release(&g->text);
     *g = (struct api_gateway){.lasting = g->lasting};

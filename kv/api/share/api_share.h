@@ -99,6 +99,9 @@ bool api_given_up(const struct api_call *call);
 
 /* ---- share_limits.c */
 
+/* Returns how many connections the client of this one has. */
+uint64_t api_party_connections(const struct api_connection *c);
+
 /* Admits a stream, for which one of a greedier flow may end. Errors: ERR_TOO_MANY_REQUESTS. */
 MUST_USE int api_share_stream_begin(struct api_call *call);
 void api_share_stream_end(struct api_call *call); /* also for one that was never admitted */

@@ -16,7 +16,7 @@ static struct api_flow *flow_of(struct fair_account *account)
 
 /* ---- Connections */
 
-static uint64_t party_connections(const struct api_connection *c)
+uint64_t api_party_connections(const struct api_connection *c)
 {
     return c->flow->account.parent->held[FAIR_CONNECTIONS];
 }
@@ -36,7 +36,7 @@ static struct api_connection *least_used(const struct api *a, struct closable ru
     LIST_FOR_EACH(&a->connections, node) {
         struct api_connection *c = container_of(node, struct api_connection, node);
         if (!c->probes_only && api_connection_use(c) <= rule.use_max &&
-            party_connections(c) >= rule.party_min) {
+            api_party_connections(c) >= rule.party_min) {
             first = first == NULL ? c : first;
             if (++count >= rule.count_min) {
                 return first;
