@@ -27,6 +27,7 @@ struct api_refusals {
     uint64_t transactions;
     uint64_t answers;
     uint64_t streams;
+    uint64_t connections; /* streams that found connections_max connections with streams */
 };
 
 /* Whether its method takes any number of requests. */

@@ -213,6 +213,7 @@ static void write_limits(const struct api *a, const struct replica_status *s, st
     metric_head(out, name, COUNTER, "Requests, streams or connections that a limit has refused.");
     metric_series(out, name, "limit=\"streams_max\"", a->refused.wire.streams);
     metric_series(out, name, "limit=\"node_streams_max\"", a->refused.streams);
+    metric_series(out, name, "limit=\"connections_max\"", a->refused.connections);
     metric_series(out, name, "limit=\"headers_bytes_max\"", a->refused.wire.headers);
     metric_series(out, name, "limit=\"receive_bytes_max\"", a->refused.wire.messages);
     metric_series(out, name, "limit=\"request_bytes_max\"", a->refused.requests);

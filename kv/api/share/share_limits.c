@@ -146,7 +146,8 @@ int api_share_stream_begin(struct api_call *call)
     const uint32_t before = a->streams.count;
     const bool connection = vital || claim_connection(a, flow);
     if (!connection || (a->streams.count == before && !claim_stream(a, flow, vital))) {
-        a->refused.streams++;
+        a->refused.streams += connection;
+        a->refused.connections += !connection;
         fair_count(&flow->account, FAIR_REFUSED, 1);
         return ERR_TOO_MANY_REQUESTS;
     }
