@@ -101,6 +101,7 @@ struct api_call {
     uint64_t began_us; /* by api_node.clock_us */
     uint64_t id;       /* the number by which the replica knows the call */
     uint32_t grpc_call;
+    uint16_t user_slot;    /* in password_queue.user_turns, while its password waits */
     uint8_t tag;           /* the enum request_tag of `message` */
     bool needs_leader;     /* the client has sent the metadata "hasleader" */
     bool takes_results;    /* `answer` takes over the result of each reply */

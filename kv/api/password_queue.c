@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "kv/api/api_call.h"
 
@@ -40,15 +41,19 @@ static struct api_call *call_of(struct list_node *node)
 
 static size_t address_slot(const struct api_call *call)
 {
-    return call->connection->address % PASSWORD_ADDRESSES;
+    return call->connection->address % PASSWORD_SLOTS;
 }
 
-/* Compares by whose address, and then whose connection, has gone without a turn longer. */
+/* Compares by whose address, user name and connection has gone without a turn longer. */
 static int compare_turns(const struct password_queue *queue, const struct api_call *a,
                          const struct api_call *b)
 {
     uint64_t x = queue->address_turns[address_slot(a)];
     uint64_t y = queue->address_turns[address_slot(b)];
+    if (x == y) {
+        x = queue->user_turns[a->user_slot];
+        y = queue->user_turns[b->user_slot];
+    }
     if (x == y) {
         x = a->connection->hashed;
         y = b->connection->hashed;
@@ -56,8 +61,10 @@ static int compare_turns(const struct password_queue *queue, const struct api_ca
     return (x > y) - (x < y);
 }
 
-struct api_call *password_queue_add(struct password_queue *queue, struct api_call *call)
+struct api_call *password_queue_add(struct password_queue *queue, struct api_call *call,
+                                    const char *user)
 {
+    call->user_slot = crc32c((uint32_t) address_slot(call), user, strlen(user)) % PASSWORD_SLOTS;
     list_push_back(&queue->waiting, &call->node);
     if (++queue->count_max <= PASSWORD_WAITING_MAX) {
         return NULL;
@@ -74,6 +81,21 @@ struct api_call *password_queue_add(struct password_queue *queue, struct api_cal
     queue->count_max--;
     list_remove(&last->node);
     return last;
+}
+
+bool password_queue_has_backlog(const struct password_queue *queue, uint64_t now_us)
+{
+    const struct api_call *oldest = call_of(list_first(&queue->waiting));
+    return oldest != NULL && now_us - oldest->began_us > BACKLOG_US;
+}
+
+uint32_t password_queue_count(const struct password_queue *queue, const struct fair_party *party)
+{
+    uint32_t count = 0;
+    LIST_FOR_EACH(&queue->waiting, node) {
+        count += fair_party_of(&call_of(node)->share.flow->account) == party;
+    }
+    return count;
 }
 
 void password_queue_take_expired(struct password_queue *queue, uint64_t now_us, struct list *to)
@@ -113,7 +135,8 @@ struct api_call *password_queue_begin_job(struct password_queue *queue, uint64_t
     if (next == NULL) {
         return NULL;
     }
-    const bool newest = now_us - next->began_us > BACKLOG_US && queue->turns % OLDEST_TURNS != 0;
+    const bool newest =
+        password_queue_has_backlog(queue, now_us) && queue->turns % OLDEST_TURNS != 0;
     LIST_FOR_EACH(&queue->waiting, node) {
         struct api_call *call = call_of(node);
         int order = is_hopeless(queue, call, now_us) - is_hopeless(queue, next, now_us);
@@ -122,6 +145,7 @@ struct api_call *password_queue_begin_job(struct password_queue *queue, uint64_t
     }
     list_remove(&next->node);
     next->connection->hashed = queue->address_turns[address_slot(next)] = ++queue->turns;
+    queue->user_turns[next->user_slot] = queue->turns;
     queue->began_us = now_us;
     queue->job = xcalloc(1, sizeof *queue->job);
     queue->job->call = next->id;

@@ -1,8 +1,9 @@
 /*
  * password_queue.h - the calls whose passwords wait to be hashed.
  *
- * bcrypt takes 50 ms or more, so another thread hashes one password at a time. Addresses and
- * connections take turns, so that a flood of logins from one client does not lock out the others.
+ * bcrypt takes 50 ms or more, so another thread hashes one password at a time. Addresses take
+ * turns, and so do the user names at an address, and then the connections. So a flood of logins
+ * from one client does not lock out the others.
  * In a backlog the newest calls go first. In order of arrival, each would get its hash just as its
  * client gives up and asks again, and nobody would get in.
  */
@@ -14,12 +15,13 @@
 #include "kv/api/api.h"
 
 struct api_call;
+struct fair_party;
 
 enum {
     PASSWORD_SIZE_MAX = 72, /* bcrypt ignores what follows */
     PASSWORD_HASH_SIZE = 60,
     PASSWORD_WAITING_MAX = 4096,
-    PASSWORD_ADDRESSES = 1024, /* addresses with the same hash modulo this share their turns */
+    PASSWORD_SLOTS = 1024, /* addresses or users with the same hash modulo this share turns */
 };
 
 #define BCRYPT_DIGITS "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
@@ -40,7 +42,8 @@ struct password_queue {
     uint64_t began_us;        /* when the latest job began */
     uint64_t job_us;          /* how long the last job that has ended took */
     uint32_t count_max;       /* no more than this many calls wait */
-    uint64_t address_turns[PASSWORD_ADDRESSES]; /* `turns` at the last job of each address */
+    uint64_t address_turns[PASSWORD_SLOTS]; /* `turns` at the last job of each address */
+    uint64_t user_turns[PASSWORD_SLOTS];    /* and at that of each user name at an address */
 };
 
 void password_queue_init(struct password_queue *queue);
@@ -48,7 +51,14 @@ void password_queue_release(struct password_queue *queue); /* after the thread h
 
 /* Adds the call. If too many wait then, removes and returns the one whose turn is furthest away,
  * which may be the new one. Otherwise returns NULL. */
-MUST_USE struct api_call *password_queue_add(struct password_queue *queue, struct api_call *call);
+MUST_USE struct api_call *password_queue_add(struct password_queue *queue, struct api_call *call,
+                                             const char *user);
+
+/* Whether calls come faster than they can be hashed. */
+bool password_queue_has_backlog(const struct password_queue *queue, uint64_t now_us);
+
+/* Returns how many calls of this party wait. */
+uint32_t password_queue_count(const struct password_queue *queue, const struct fair_party *party);
 
 /* Moves the calls that have missed their deadline, or whose clients have given up, to a list. */
 void password_queue_take_expired(struct password_queue *queue, uint64_t now_us, struct list *to);

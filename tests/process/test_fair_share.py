@@ -69,6 +69,7 @@ def test_streams_that_fill_a_limit_give_way_to_another_address_and_keep_no_opera
         assert all("created" in text for _, text in streams)
         for _ in range(10):
             assert "too many requests" in greedy.watch()[1]
+        assert c[1].metric(f'synod_limit_refusals_total{{limit="{limit}"}}') == 10
         assert c[1].ready()
         assert greedy.ask("lease/keepalive", {"ID": lease})["result"]["TTL"] == "100"
         run(c, "snapshot", "save", f"{c.dir}/backup")
@@ -105,6 +106,20 @@ def test_users_at_one_address_share_the_watchers():
         for _ in range(10):
             assert "too many requests" in stream.readline().decode()
         assert c[1].metric("etcd_debugging_mvcc_watcher_total") == 20
+
+
+def test_why_names_the_address_of_a_login_storm():
+    with Cluster(nodes=1) as c, contextlib.ExitStack() as stack:
+        c.start()
+        enable_auth(c)
+        storm = Client(stack, c[1], POLITE)
+
+        def named():
+            for _ in range(30):
+                storm.send("auth/authenticate", {"name": "ada", "password": "pw"})
+            return re.search(rf"{POLITE} causes .* throttled", run(c, "why", "--user", "root:pw"))
+
+        wait_for(named, "the address")
 
 
 @pytest.mark.long

@@ -168,7 +168,7 @@ TEST(test_api_auth_logins_that_wait_are_bounded)
     struct api_connection polite = {.address = 1};
     for (size_t i = 0; i < ARRAY_SIZE(others); i++) {
         others[i].connection = &polite;
-        assert_null(password_queue_add(&api_services(front.api)->passwords, &others[i]));
+        assert_null(password_queue_add(&api_services(front.api)->passwords, &others[i], ""));
     }
     assert_int_equal(authenticate("alice", "pw")->status, FRONT_OPEN);
     assert_int_equal(second->status, GRPC_RESOURCE_EXHAUSTED); /* its address has had a turn */
@@ -221,6 +221,22 @@ TEST(test_api_auth_a_storm_of_logins_spends_its_hashes_on_clients_that_still_wai
         answered += logins[i / EACH][i % EACH]->status == GRPC_INVALID_ARGUMENT;
     }
     assert_in_range(answered, HASHES * 3 / 4, HASHES);
+}
+
+/* etcd's Go client logs in before it renews a lease, and may share its address with a storm. */
+TEST(test_api_auth_users_at_one_address_take_turns_at_logging_in)
+{
+    front.hashes_stalled = true;
+    struct front_call *polite = NULL;
+    for (uint32_t i = 0; i < 20; i++) {
+        char password[16];
+        (void) snprintf(password, sizeof password, "%u", i); /* it fits */
+        authenticate("alice", password);
+        polite = i == 10 ? authenticate("root", "pw") : polite;
+    }
+    hash_one();
+    hash_one();
+    assert_int_equal(polite->status, GRPC_OK);
 }
 
 TEST(test_api_auth_a_certificate_names_a_user_unless_a_token_does)

@@ -76,6 +76,12 @@ static bool is_login(const struct api_call *call)
     return call->method->access == API_LOGIN;
 }
 
+static void turn_away(struct api_call *call)
+{
+    fair_count(&call->share.flow->account, FAIR_REFUSED, 1);
+    api_fail(call, ERR_TOO_MANY_REQUESTS);
+}
+
 /* A login without a user is hashed like any other, so its time does not tell which names exist. */
 static void hash_next(struct api *a)
 {
@@ -87,7 +93,7 @@ static void hash_next(struct api *a)
     list_init(&expired);
     password_queue_take_expired(queue, api_node(a)->clock_us, &expired);
     for (struct list_node *node; (node = list_pop_front(&expired)) != NULL;) {
-        api_fail(list_entry(node, struct api_call, node), ERR_TOO_MANY_REQUESTS);
+        turn_away(list_entry(node, struct api_call, node));
     }
     struct api_call *call = password_queue_begin_job(queue, api_node(a)->clock_us);
     if (call == NULL) {
@@ -108,12 +114,15 @@ static void hash_next(struct api *a)
     api_options(a)->hash(api_options(a)->ctx, p);
 }
 
-static int hash_later(struct api_call *call)
+static int hash_later(struct api_call *call, const void *request)
 {
     struct api *a = call->api;
-    struct api_call *excess = password_queue_add(&api_services(a)->passwords, call);
+    struct password_queue *queue = &api_services(a)->passwords;
+    fair_count(&call->share.flow->account, FAIR_DELAYED,
+               password_queue_has_backlog(queue, api_node(a)->clock_us));
+    struct api_call *excess = password_queue_add(queue, call, credentials_of(call, request).name);
     if (excess != NULL) {
-        api_fail(excess, ERR_TOO_MANY_REQUESTS);
+        turn_away(excess);
     }
     hash_next(a);
     return OK;
@@ -173,8 +182,8 @@ void api_password_done(struct api *a)
 /* After ERR_AUTH_OFF, a client that was given a user name goes on without a token. */
 static int authenticate(struct api_call *call, const struct ProtobufCMessage *request)
 {
-    (void) request; /* it is read when its turn comes */
-    return auth_enabled(replica_state(api_replica(call->api))) ? hash_later(call) : ERR_AUTH_OFF;
+    const bool enabled = auth_enabled(replica_state(api_replica(call->api)));
+    return enabled ? hash_later(call, request) : ERR_AUTH_OFF;
 }
 
 /* Whether this is the base64 of a hash such as "$2b$10$" and 53 characters. */
@@ -201,7 +210,7 @@ static int password_take(struct api_call *call, const void *request, const char 
                           PASSWORD_SIZE_MAX);
     }
     if (given.password[0] != '\0' || hashed[0] == '\0') {
-        return hash_later(call);
+        return hash_later(call, request);
     }
     if (!hash_decode(hashed, hash)) {
         return api_refuse(call, GRPC_INVALID_ARGUMENT,

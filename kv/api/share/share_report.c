@@ -54,7 +54,8 @@ static Api__ClientLoad *load_of(const struct api_call *call, const struct fair_p
     load->bytes = per_second(p, FAIR_BYTES);
     load->delayed = per_second(p, FAIR_DELAYED);
     load->refused = per_second(p, FAIR_REFUSED);
-    load->waiting = p->account.held[FAIR_WAITING];
+    load->waiting =
+        p->account.held[FAIR_WAITING] + password_queue_count(&call->api->services.passwords, p);
     load->connections = p->account.held[FAIR_CONNECTIONS];
     load->streams = p->account.held[FAIR_STREAMS];
     load->watchers = p->account.held[FAIR_WATCHERS];
