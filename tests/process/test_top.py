@@ -169,6 +169,14 @@ def test_with_tls_and_users_only_the_lists_need_a_login():
         top(UNREACHABLE, "no node responds", *tls)
 
 
+def forward(client, node, heard):
+    """Passes the bytes of a connection to the node and back, and appends them to `heard`."""
+    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", node.client_port)) as server:
+        while data := (source := select.select([client, server], [], [])[0][0]).recv(65536):
+            heard.append(data)
+            (client if source is server else server).sendall(data)
+
+
 def test_it_asks_again_if_a_full_node_closes_its_connection():
     dropped = []
 
@@ -176,12 +184,10 @@ def test_it_asks_again_if_a_full_node_closes_its_connection():
         """It closes the first connection after its request, and passes the others on."""
 
         def handle(self):
-            if not dropped:
+            if dropped:
+                forward(self.request, c[1], [])
+            else:
                 dropped.append(self.request.recv(65536))
-                return
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", c[1].client_port)) as node:
-                while data := (source := select.select([self.request, node], [], [])[0][0]).recv(65536):
-                    (self.request if source is node else node).sendall(data)
 
     with Cluster(nodes=1) as c, socketserver.ThreadingTCPServer(("127.0.0.1", 0), Doorman) as server:
         c.start()
@@ -201,10 +207,7 @@ def test_without_tls_no_password_goes_to_the_port_of_a_dead_member():
         """It listens in, and lets n3 answer."""
 
         def handle(self):
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", c[3].client_port)) as node:
-                while data := (source := select.select([self.request, node], [], [])[0][0]).recv(65536):
-                    heard.append(data)
-                    (self.request if source is node else node).sendall(data)
+            forward(self.request, c[3], heard)
 
     class Server(socketserver.ThreadingTCPServer):
         allow_reuse_address = daemon_threads = True
