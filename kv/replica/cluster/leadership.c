@@ -184,11 +184,11 @@ static struct review_peers describe_peers(const struct leadership *l)
     struct review_peers peers = {0};
     for (const struct peer *peer = ms->peers; peer < ms->peers + ms->count; peer++) {
         const struct priority_record *record = &l->records[peer->slot];
-        bool next = record->priority > own && priority_proven(&l->priority, record);
+        bool next = record->priority > own && priority_on_trial(&l->priority, record);
         peers.neighbors |= linked(l, peer) ? peer->vote : 0;
         peers.able |= peer != self && !peer->stopping && !disk_is_worse(l, peer) ? peer->vote : 0;
         peers.lesser |= record->priority < own || l->priority.hold_since_us != 0 ? peer->vote : 0;
-        peers.on_trial |= next && record->failures > 0 ? peer->vote : 0;
+        peers.on_trial |= next ? peer->vote : 0;
     }
     return peers;
 }

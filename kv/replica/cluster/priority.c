@@ -10,6 +10,7 @@ enum {
     PROBATION_PATIENCES = 2,
     PROBATION_GROWTH_BITS = 3,
     FAILURES_MAX = 3,
+    TRIAL_PATIENCES = 4, /* enough for a padded ping in each direction of a saturated link */
     /* Failures are forgiven when the last one is this many of the longest probations ago. */
     FORGIVEN_PROBATIONS = 4,
 };
@@ -123,6 +124,13 @@ bool priority_proven(const struct priority *p, const struct priority_record *rec
 {
     return record->fit_since_us != 0 && record->led_us == 0 &&
            p->now_us - record->fit_since_us >= probation_us(p, record->failures);
+}
+
+bool priority_on_trial(const struct priority *p, const struct priority_record *record)
+{
+    uint64_t end_us = record->fit_since_us + probation_us(p, record->failures);
+    return record->failures > 0 && record->fit_since_us != 0 && record->led_us == 0 &&
+           p->now_us + TRIAL_PATIENCES * p->patience_us >= end_us;
 }
 
 /* A restart shows that the maintenance is over, and a new priority is the operator's later word. */

@@ -96,6 +96,10 @@ bool priority_link_settled(const struct priority *p, const struct priority_recor
 /* Whether the member has passed its probation. */
 bool priority_proven(const struct priority *p, const struct priority_record *record);
 
+/* Whether the member has failed as the leader, and its links should be tested now. The test begins
+ * shortly before the probation ends, so that it does not delay the member's return. */
+bool priority_on_trial(const struct priority *p, const struct priority_record *record);
+
 /* Whether the member of `record` should lead rather than that of `rival`. */
 bool priority_outranks(const struct priority *p, const struct priority_record *record,
                        const struct priority_record *rival);
