@@ -144,7 +144,7 @@ static bool in_progress(const struct paxos *px)
 {
     const struct engine *e = &px->e;
     uint64_t waited_us = e->now_us - px->watched_us;
-    return waited_us < WATCH_PHASES * px_rival_time(px) ||
+    return waited_us < WATCH_PHASES * px_rival_time(px) || px_in_grace(px) ||
            (px->pace.proxy != 0 && waited_us < 2 * e->options.election_us) ||
            (learner_expects(&px->learner, e, px_present(px)) &&
             waited_us < engine_payload_timeout(e));
@@ -159,6 +159,7 @@ static void watch(struct paxos *px)
         px->want = 0; /* nobody has used that slot: a peer was wrong */
     }
     uint64_t last = u64_max(log_last(px->e.log), px->want);
+    grace_observe(&px->grace, &px->e, px_connected(px) ? last : 0);
     if (first > last) {
         px->watch_index = 0;
         return;
@@ -172,7 +173,7 @@ static void watch(struct paxos *px)
         return;
     }
     /* Whoever has finished some of the slots that it watched goes on with the others at once. */
-    bool goes_on = !same && px->watch_tries > 0 && first <= px->watch_last;
+    bool goes_on = !same && px->watch_tries > 0 && first <= px->watch_last && !px_in_grace(px);
     px->watch_tries = same ? px->watch_tries : 0;
     if ((same || goes_on) && px_connected(px)) {
         engine_mark(&px->e, MARK_PAXOS_REPAIR);

@@ -5,11 +5,13 @@
  *   paxos_round.c    the proposer: both phases for a slot, duels, displaced values
  *   paxos_read.c     quorum reads
  *   paxos_pace.c     when a slow node leaves proposing to a peer
+ *   paxos_grace.c    how long a ballot for a contested slot is left alone
  */
 #ifndef SYNOD_CONSENSUS_PAXOS_PAXOS_H
 #define SYNOD_CONSENSUS_PAXOS_PAXOS_H
 
 #include "consensus/engine.h"
+#include "consensus/paxos/paxos_grace.h"
 #include "consensus/paxos/paxos_pace.h"
 #include "consensus/reach.h"
 #include "consensus/roles/accept_queue.h"
@@ -81,6 +83,7 @@ struct paxos {
     uint64_t peer_phase_us[NODES_MAX]; /* by rank: px_phase_time, from its newest heartbeat */
     struct reach reach;
     struct pace pace;
+    struct grace grace;
     uint32_t relay;    /* the peer that gets our values while we are not connected, or 0 */
     uint64_t relay_us; /* no other relay is chosen before this time */
     uint64_t down; /* bitmap by rank of the peers whose processes are known to have ended */
@@ -129,6 +132,7 @@ struct pace_cost px_oldest_accept(const struct paxos *px);
 uint64_t px_phase_time(const struct paxos *px);
 uint64_t px_present(const struct paxos *px);
 uint64_t px_rival_time(const struct paxos *px);
+bool px_in_grace(const struct paxos *px);
 void px_queue_push(struct paxos *px, struct value *value);
 void px_repair(struct paxos *px, uint64_t first, uint64_t last);
 void px_take_over(struct paxos *px, uint32_t node);

@@ -203,6 +203,20 @@ static bool round_exists(const struct paxos *px, uint64_t index)
     return at < px->rounds_count && px->rounds[at]->index == index;
 }
 
+/* Whether a living proposer has time left for the lowest unfinished slot (paxos_grace.h). */
+bool px_in_grace(const struct paxos *px)
+{
+    int rank = grace_holder(&px->grace, &px->e);
+    if (rank < 0) {
+        return false;
+    }
+    if (rank == px->e.self_rank) {
+        uint64_t index = px->grace.index;
+        return round_exists(px, index) && px->rounds[rounds_from(px, index)]->phase != PX_BACKOFF;
+    }
+    return (px_present(px) >> rank & 1) != 0;
+}
+
 static void round_free(struct px_round *r)
 {
     value_unref(r->found);
@@ -629,6 +643,7 @@ void px_on_promise(struct paxos *px, const struct message *m)
 {
     uint64_t bit = rank_bit(px, m);
     uint32_t k = 0;
+    px->grace.heavy |= m->bytes >= LARGE_BYTES;
     for (uint32_t i = rounds_from(px, m->pos.index); i < px->rounds_count; i++) {
         struct px_round *r = px->rounds[i];
         if (r->index > m->last) {
@@ -798,7 +813,8 @@ void px_rounds_tick(struct paxos *px)
         }
         bool contested = r->phase == PX_BACKOFF || (r->phase == PX_ACCEPT && r->no != 0);
         /* The winner of the duel gets the time for its two phases. */
-        bool yields = r->phase == PX_BACKOFF && px->e.now_us - r->began_us < 2 * px_rival_time(px);
+        bool yields = r->phase == PX_BACKOFF &&
+                      (px->e.now_us - r->began_us < 2 * px_rival_time(px) || px_in_grace(px));
         if (yields) {
             r->due_us = px->e.now_us + backoff(px, 0, true);
             continue;
