@@ -331,6 +331,8 @@ static int add(struct json_to_pb *r, struct bytes text)
         err = fail(r, "invalid escape in string literal: half of a surrogate pair");
     } else if (r->sink == TO_BASE64) {
         err = base64_add(r, text);
+    } else if (r->sink == TO_TEXT && memchr(text.data, 0, text.size) != NULL) {
+        err = bad_value(r, "a zero byte is not allowed"); /* pb_unpack would refuse the message. */
     } else if (r->sink == TO_TEXT) {
         emit(r, text.data, text.size);
     } else if (r->length + text.size <= TOKEN_MAX) {

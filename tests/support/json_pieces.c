@@ -31,7 +31,6 @@ int json_in_pieces(const struct ProtobufCMessageDescriptor *type, struct bytes t
     struct blob *message = NULL;
     struct ProtobufCMessage *decoded;
     struct arena arena;
-    const bool has_zero = text.size > 0 && memmem(text.data, text.size, "\\u0000", 6) != NULL;
     int err = ERR_AGAIN;
     arena_init(&arena, 4096, SIZE_MAX);
     while (err == ERR_AGAIN && text.size > 0) {
@@ -41,7 +40,7 @@ int json_in_pieces(const struct ProtobufCMessageDescriptor *type, struct bytes t
     }
     if (err == OK) {
         err = pb_unpack(type, blob_bytes(message), &arena, &decoded);
-        ASSERT(err != ERR_MALFORMED || has_zero); /* pb_unpack refuses that in a string */
+        ASSERT(err != ERR_MALFORMED);
     }
     if (err == OK) {
         struct blob *packed = pb_blob(decoded);

@@ -104,6 +104,8 @@ TEST(test_json_to_pb_bad_values_name_their_field)
     expect(STATUS, "{'leader':-1}", NO_INTEGER("leader"));
     expect(STATUS, "{'version':'\xff'}", BAD("version", "invalid UTF-8"));
     expect(STATUS, "{'version':'\\udc00'}", BAD("version", "invalid UTF-8"));
+    expect(STATUS, "{'version':'a\\u0000b'}", BAD("version", "a zero byte"));
+    expect(STATUS, "{'errors':['','\\u0000']}", BAD("errors", "a zero byte"));
     expect(TXN, "{'compare':{}}", BAD("compare", "wrong type"));
     expect(TXN, "{'compare':[[]]}", BAD("compare", "wrong type"));
     expect(TXN, "{'compare':[null]}", BAD("compare", "null"));
