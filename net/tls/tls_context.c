@@ -25,7 +25,7 @@
 enum {
     FILE_SIZE_MAX = 1 << 20,
     CHAIN_SIZE_MAX = 32 * 1024, /* of the other end's certificates */
-    CHAIN_DEPTH_MAX = 8,
+    CHAIN_DEPTH_MAX = 8, /* under the system's authorities; with a CA file, see tls_chain.c */
     SECURITY_LEVEL = 1, /* as in Go: RSA keys of 1024 bits or more, and no SHA-1 */
 };
 
