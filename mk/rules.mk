@@ -57,7 +57,7 @@ $(OUT)/lib$1.a: $$(OBJ_$1) $(OUT)/lib$1.list
 	@rm -f $$@
 	@$$(AR) qcsD $$@ $$(OBJ_$1)
 endef
-$(foreach f,$(FOLDERS) lab testsupport,$(eval $(call library_rules,$f)))
+$(foreach f,$(FOLDERS) lab labsupport testsupport,$(eval $(call library_rules,$f)))
 
 $(PROGRAMS) $(TESTS) $(SHARED_TESTS) $(COSTS) $(FUZZERS) $(BROKEN):
 	@mkdir -p $(@D)

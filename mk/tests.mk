@@ -35,20 +35,29 @@ archives: $(TEST_LIBRARIES)
 
 check: all archives $(TESTS) $(COSTS) $(FUZZERS) $(BROKEN) $(HEADER_CHECKS)
 
-# What single tests run, beyond the usual programs.
-RUN_BY_test_lessons.py := $(LESSON_MUTANTS:%=$(BIN)/mutants/%/synod-sim)
-RUN_BY_test_own_engine.py := $(BROKEN) $(CONTRACT)
+NODE_PROGRAMS := $(BIN)/synod $(BIN)/synod-bench $(SHIM)
+
+# All that single tests run, where process_needs would be wrong.
+RUN_BY_test_lessons.py := $(BIN)/synod-sim $(LESSON_MUTANTS:%=$(BIN)/mutants/%/synod-sim)
+RUN_BY_test_own_engine.py := $(BIN)/synod $(BIN)/synod-sim $(BROKEN) $(CONTRACT)
 RUN_BY_test_instructions.py := $(OUT)/tests/bench/bench_calls
-RUN_BY_check-core-objects := $(PROGRAMS)
+RUN_BY_check-core-objects := $(BIN)/synod $(BIN)/synod-sim
 RUN_BY_test_shared_leveldb.py := $(SHARED_TESTS)
+RUN_BY_test_bench_scale.py := $(NODE_PROGRAMS)
+RUN_BY_test_library.py := library
+RUN_NOTHING := $(patsubst %,tests/process/test_%.py,install_deps make_test no_hidden_failure page_colours)
 check: $(RUN_BY_test_lessons.py) $(SHARED_TESTS)
 
-# $(call run_by,SOURCES): the programs that these tests run. A process test needs more than a node
-# and its load only if it mentions the simulator, the interface, a script or make.
+# A process test gets a node with its load and its disk faults. It may also reach the simulator, directly or
+# through a fixture or a script. One that lists the interface, or tells make not to build (-o), needs all.
+process_needs = $(NODE_PROGRAMS) \
+  $(shell grep -qE 'synod.sim|SYNOD_SIM|(from|import) verifier|scripts/' $1 && echo $(BIN)/synod-sim; \
+          grep -qE '(from|import) interface|"make[" ].*-o\b' $1 && echo all)
+
+# $(call run_by,SOURCES): the programs that these tests run.
 run_by = $(sort $(patsubst %.c,$(OUT)/%,$(filter tests/%.c,$1)) $(if $(filter lab/%,$1),$(BIN)/synod-sim) \
-  $(foreach source,$1,$(RUN_BY_$(notdir $(source)))) \
-  $(foreach source,$(filter tests/process/%,$1),$(BIN)/synod $(BIN)/synod-bench $(SHIM) \
-    $(shell grep -qE 'synod.sim|SYNOD_SIM|import interface|scripts/|"make[" ]' $(source) && echo all)))
+  $(foreach source,$(filter-out $(RUN_NOTHING),$1),$(or $(RUN_BY_$(notdir $(source))), \
+    $(if $(filter tests/process/%,$(source)),$(call process_needs,$(source))))))
 
 # Only the command line chooses tests, because a stray T in the environment would hide the others.
 CHOSEN := $(if $(filter command line,$(origin T)),$(foreach word,$(T),$(call quoted,$(word))))
@@ -153,14 +162,32 @@ contract:
 	@SYNOD_SIM=$(BIN)/synod-sim BUILD_DIR=$(OUT) scripts/contract '$(or $(ENGINE),template)' \
 	  $(if $(CASE),--case '$(CASE)') $(if $(SEEDS),--seeds '$(SEEDS)')
 
-$(TESTS) $(COSTS): $(OUT)/%: $(OBJ)/%.o $(TEST_LIBRARIES)
+# A C test links only what its includes lead to. If that is too little, the link fails, so nothing stale can run.
+# USES_tests/support/hex lists what hex.c and hex.h include, without the ".h".
+$(foreach use,$(shell grep -so '^.include "[^"]*' tests/*/*.[ch] | sed 's/\.[ch]:.*"/+=/; s/\.h$$//'),$(eval USES_$(use)))
+# These two are declared in crash_points.h.
+USES_tests/crash/crash_points += tests/crash/crash_node tests/crash/crash_store
+# $(call reached,MODULES): these, and all that they use, directly or through other files of tests/.
+reached = $(if $1,$(call reached,$(filter-out $1 $2,$(sort $(foreach m,$1,$(USES_$m)))),$1 $2),$2)
+# $(call from_highest,FOLDERS,MODULES): the first of the folders that holds one of the modules, and all after it.
+from_highest = $(if $1,$(if $(filter $(firstword $1)/%,$2),$1,$(call from_highest,$(wordlist 2,99,$1),$2)))
+# Many tests of the product use these parts of the lab, which need no others.
+LAB_SUPPORT := lab/support/% lab/sim/disk%
+OBJ_labsupport := $(filter $(addprefix $(OBJ)/,$(LAB_SUPPORT)),$(OBJ_lab))
+linked_for = $(filter $(1:%=$(OBJ)/%.o),$(OBJ_testsupport)) $(patsubst %,$(OUT)/lib%.a, \
+  $(call from_highest,lab labsupport $(FOLDERS),$(filter-out $(LAB_SUPPORT),$1) $(if $(filter $(LAB_SUPPORT),$1),labsupport/)))
+
+$(TESTS): $(OUT)/%: $(OBJ)/%.o
+$(foreach t,$(TEST_SRC:.c=),$(eval $(OUT)/$t: $(call linked_for,$(call reached,$t))))
+$(COSTS): $(OUT)/%: $(OBJ)/%.o $(TEST_LIBRARIES)
 $(SHARED_TESTS): $(OUT)/shared/%: $(OBJ)/tests/%.o $(TEST_LIBRARIES)
 $(SHARED_TESTS): private LEVELDB_LIBS = -lleveldb
 $(CONTRACT): $(OWN_OBJ)
 $(filter %sim,$(BROKEN)): $(OBJ)/lab/main.o $(BROKEN_OBJ) $(LAB_LIBRARIES)
 $(filter %contract,$(BROKEN)): $(CONTRACT:$(OUT)/%=$(OBJ)/%.o) $(BROKEN_OBJ) $(TEST_LIBRARIES)
 # libFuzzer brings a main of its own.
-$(FUZZERS): $(OUT)/%: $(OBJ)/%.o $(if $(filter fuzz,$(BUILD)),,$(OBJ)/tests/fuzz/driver.o) $(TEST_LIBRARIES)
+$(FUZZERS): $(OUT)/%: $(OBJ)/%.o $(if $(filter fuzz,$(BUILD)),,$(OBJ)/tests/fuzz/driver.o)
+$(foreach t,$(FUZZ_SRC:.c=),$(eval $(OUT)/$t: $(call linked_for,$(call reached,$t tests/fuzz/driver))))
 
 $(TESTS) $(SHARED_TESTS) $(BROKEN): private MORE_LIBS = $(CMOCKA_LIBS)
 $(FUZZERS): MORE_LIBS = $(if $(filter fuzz,$(BUILD)),-fsanitize=fuzzer)
