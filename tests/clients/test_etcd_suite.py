@@ -2,10 +2,11 @@
 
 Each test must pass unless etcd_suite.txt lists it. LISTED=differs runs the known differences instead, and
 ENGINE=etcd runs real etcd. The tests use fixed ports, so each gets a network namespace that has only loopback.
-They also have fixed deadlines, so a failed test is run once more, and that is reported. The output of each try
-stays in build/clients/etcd-suite.
+They also have fixed deadlines, so scripts/run-tests runs nothing beside this file, and a test that fails during a
+measured stall runs again. The output of each try stays in build/clients/etcd-suite.
 """
 
+import itertools
 import os
 import re
 import subprocess
@@ -16,10 +17,13 @@ import pytest
 from go_tests import ENGINES, HERE, build
 from libraries import etcd_program, need, output_folder, outside_ci
 
+from slow_machine import rerun_if_slow, unless_stalled
 from synod_cluster import SYNOD, Skip
 
 MODULE = "go.etcd.io/etcd/tests/v3"
 LIMIT_S = 400
+ELECTION_S = 1  # etcd's default election timeout
+WATCH_DELAY_S = 0.15  # what the tests of watch delays allow, under a load that fills the CPUs
 # The shell stays as process 1, so that the test receives signals as usual, and its servers end with it.
 NAMESPACES = ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"]
 ISOLATED = [*NAMESPACES, "sh", "-c", 'ip link set lo up && "$@"; exit', "sh"]
@@ -71,33 +75,40 @@ def chosen_tests() -> list[str]:
     return [test for test in tests if listed.get(test) == os.environ.get("LISTED")]
 
 
+def runs_alone(test: str) -> bool:
+    """These cannot share the CPUs: they time a watch, hash dozens of passwords, or use tokens that soon expire."""
+    return bool(re.search("WatchDelay|Perm$|JWT", test))
+
+
 def has_passed(output: str) -> bool:
     """A test that has skipped itself, or all of its subtests, has not passed."""
     return "PASS" in output.splitlines() and ("    --- PASS" if "--- SKIP" in output else "--- PASS") in output
 
 
-def run_test(test: str, _engine: str) -> tuple[bool, list[Path]]:
-    """Returns the verdict, and the output file of each try."""
+def run_test(test: str, _engine: str) -> None:
+    """Only a stall of half the deadline earns a rerun."""
     package, name = test.split("/")
-    logs = [Path(output_folder("etcd-suite"), f"{package}-{name}.{attempt}.log") for attempt in (1, 2)]
-    logs[1].unlink(missing_ok=True)
-    for count, log in enumerate(logs, 1):
-        output = run_package(package, "-test.v", f"-test.run=^{name}$")
-        log.write_text(output)
-        if has_passed(output):
-            return True, logs[:count]
-    return False, logs
+    deadline_s = WATCH_DELAY_S if "WatchDelay" in name else ELECTION_S
+    tries = itertools.count(1)
+
+    def attempt(_scale: int) -> None:
+        log = Path(output_folder("etcd-suite"), f"{package}-{name}.{next(tries)}.log")
+        with unless_stalled(deadline_s / 2):
+            output = run_package(package, "-test.v", f"-test.run=^{name}$")
+            log.write_text(output)
+            if not has_passed(output):
+                raise AssertionError(f"{log} ends with:\n{output[-2000:]}")
+
+    rerun_if_slow(test, attempt)
 
 
 @pytest.mark.parametrize("engine", [ENGINE])
-@pytest.mark.parametrize("test", chosen_tests())
-def test_etcd(test, engine, go_results, capsys):
-    passed, logs = go_results[test, engine].result()
-    if len(logs) > 1:
-        with capsys.disabled():
-            print(f"# rerun of {test}: its first try is in {logs[0]}", flush=True)
-    if not passed:
-        pytest.fail(f"{logs[-1]} ends with:\n{logs[-1].read_text()[-2000:]}", pytrace=False)
+@pytest.mark.parametrize("test", sorted(chosen_tests(), key=runs_alone))
+def test_etcd(test, engine, go_results):
+    if runs_alone(test):  # These come last, when the pool has finished all others.
+        run_test(test, engine)
+    else:
+        go_results[test, engine].result()
 
 
-test_etcd.run = run_test
+test_etcd.run = lambda test, engine: None if runs_alone(test) else run_test(test, engine)

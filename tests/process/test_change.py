@@ -7,7 +7,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from commands import fails_with, intercept, relay, said
+from commands import fails_with, intercept, relay, said, wait_refusal
 from load import Load, check
 from raw_grpc import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, Caller, frame
 from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, STEADY, TIMED_OUT, USAGE, Cluster, synod,
@@ -214,7 +214,7 @@ def test_without_a_quorum_the_advice_works():
             return caller.result()
 
         for attempt in change_as_the_others_die, lambda: command(c.endpoints, "renew", timeout="200ms"):
-            said(fails_with(attempt, REFUSED, "nothing was changed", "a majority"), REFUSED)
+            said(wait_refusal(attempt, REFUSED, "nothing was changed", "a majority"), REFUSED)
         c.start()
         said(command(c.endpoints, "engine", "raft"), OK, "configuration 1 runs raft")
 

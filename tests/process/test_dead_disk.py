@@ -3,7 +3,7 @@
 import os
 import re
 
-from commands import fails_with
+from commands import wait_refusal
 from load import Load, check
 from shim import Shim, start_with_shims
 from synod_cluster import LOCAL, REFUSED, Cluster, synod, wait_for
@@ -28,8 +28,8 @@ def hang(c, shim, disk, through):
 
 
 def sends_clients_away(c, i):
-    fails_with(lambda: c.cli("put", "a", "0", node=i, flags=["--timeout", "1s"]), REFUSED,
-               "the disk of this node hangs")
+    wait_refusal(lambda: c.cli("put", "a", "0", node=i, flags=["--timeout", "1s"]), REFUSED,
+                 "the disk of this node hangs")
     c.put("a", "1", endpoints=[c[i].endpoint, c[i % 3 + 1].endpoint])
 
 
@@ -46,8 +46,8 @@ def leader_hands_over(engine, disk):
         old = c.wait_leader()
         hang(c, shims[old], disk, through=old % 3 + 1)
         wait_for(lambda: c.leader() not in (None, old), "another leader")
-        fails_with(lambda: synod("member", "lead", f"n{old}", "--endpoints", c[old % 3 + 1].endpoint),
-                   REFUSED, "disk")
+        wait_refusal(lambda: synod("member", "lead", f"n{old}", "--endpoints", c[old % 3 + 1].endpoint),
+                     REFUSED, "disk")
         if disk == "log":
             sends_clients_away(c, old)
         else:  # it still votes and serves

@@ -9,7 +9,7 @@ import ssl
 import urllib.request
 from pathlib import Path
 
-from commands import fails_with, member, said, when_ready
+from commands import member, said, wait_refusal, when_ready
 from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, synod, wait_for
 
 FAST = {"timing": {"election_ms": 300, "reconnect_max_ms": 100}}
@@ -45,7 +45,7 @@ def invite(c, *words):
 def test_nodes_wait_for_one_order_and_wait_again_without_their_disks():
     with Cluster(nodes=3, sections=FAST) as c:
         start_waiting(c, 1, 2)
-        fails_with(lambda: init(c, "--timeout", "300ms"), REFUSED, "only 2 of 3")
+        wait_refusal(lambda: init(c, "--timeout", "300ms"), REFUSED, "only 2 of 3")
         start_waiting(c, 3)
         said(init(c, node=2), OK, "is bootstrapped\n")
         c.wait_ready()
@@ -87,7 +87,7 @@ def test_a_directory_that_waited_begins_only_by_an_order_or_with_init():
 def test_no_order_is_taken_while_the_node_listens():
     with Cluster(nodes=1) as c:
         c[1].start("--no-init", "--wait-for-init", "--init-delay", "1h")
-        fails_with(lambda: init(c, "--timeout", "300ms"), REFUSED, "still checking")
+        wait_refusal(lambda: init(c, "--timeout", "300ms"), REFUSED, "still checking")
         flags = "serve", "--config", c.config_path, "--init"
         said(synod(*flags, env={"SYNOD_INIT_DELAY": "soon"}), USAGE, "SYNOD_INIT_DELAY soon")
         said(synod(*flags, "--init-delay", "2h"), USAGE, "at most 1h")

@@ -10,7 +10,7 @@ import re
 import signal
 import subprocess
 
-from commands import fails_with
+from commands import wait_refusal
 from synod_cluster import (OK, PATIENCE, REFUSED, SYNOD, UNREACHABLE, USAGE, Cluster, LocalCluster,
                            synod, wait_for)
 
@@ -82,8 +82,8 @@ def test_nodes_that_have_just_begun_to_hang_are_not_taken_for_healthy():
         try:
             for pid in pids:
                 os.kill(pid, signal.SIGSTOP)
-            result = fails_with(lambda: synod("why", "--endpoints", c[1].endpoint, "--timeout", "3s"),
-                                REFUSED, "1 of 3, no leader", "still open")
+            result = wait_refusal(lambda: synod("why", "--endpoints", c[1].endpoint, "--timeout", "3s"),
+                                  REFUSED, "1 of 3, no leader", "still open")
             assert re.search(r"no leader(.|\n)*n3: unreachable .* still open", result.stdout.decode()), result
             result = synod("cluster", "start", "n2", "--dir", c.dir)
             assert result.returncode != OK and b"cluster stop n2 --kill" in result.stderr, result

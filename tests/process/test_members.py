@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from commands import Newcomer, done, etcdctl, fails_with, intercept, member, relay, said, wait_members
+from commands import Newcomer, done, etcdctl, fails_with, intercept, member, relay, said, wait_members, wait_refusal
 from load import BENCH, Load, check
 from raw_grpc import Caller
 from synod_cluster import (LOCAL, OK, REFUSED, STEADY, TIMED_OUT, USAGE, Cluster, Skip, synod,
@@ -119,9 +119,9 @@ def test_leader_removes_itself_and_a_standby_steps_in(c):
 def test_lost_disk_is_replaced_by_a_snapshot_and_a_lost_secret_by_another(c):
     c.kill(3)
     shutil.rmtree(c[3].data_dir)
-    said(fails_with(lambda: member(c, "remove", 2), REFUSED, "lose its quorum", "2 of 3 voters", "1 of 2"), REFUSED)
+    said(wait_refusal(lambda: member(c, "remove", 2), REFUSED, "lose its quorum", "2 of 3 voters", "1 of 2"), REFUSED)
     reason = "no leader" if c.engine == "paxos" else "does not respond"
-    said(fails_with(lambda: member(c, "lead", 3), REFUSED, reason), REFUSED)
+    said(wait_refusal(lambda: member(c, "lead", 3), REFUSED, reason), REFUSED)
     wait_for(lambda: "silent" in row(c, 3), "the list to miss node 3")
     fill = [BENCH, "put", "--endpoints", c[1].endpoint, "--total", "200", "--value-size", "4000"]
     wait_for(lambda: subprocess.check_output(fill) and
@@ -160,7 +160,7 @@ def test_observers_make_no_quorum_and_the_list_needs_none(c):
     c.kill(2, 3)
     wait_for(lambda: all(c[i].http("/health")[0] == 503 for i in (1, 4)), "no health")
     wait_for(lambda: b"1 of 3 voters ready, 2 needed" in member(c, "list").stdout, "the count")
-    said(fails_with(lambda: member(c, "remove", 3, "--force", timeout="200ms"), REFUSED, "nothing was changed"),
+    said(wait_refusal(lambda: member(c, "remove", 3, "--force", timeout="200ms"), REFUSED, "nothing was changed"),
          REFUSED)
 
 

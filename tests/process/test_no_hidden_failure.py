@@ -11,6 +11,7 @@ from synod_cluster import ROOT
 
 CASES = """
 import os, subprocess, pytest
+from commands import fails_with
 from slow_machine import scaled, unless_stalled
 
 @scaled
@@ -23,6 +24,15 @@ def test_stalled(scale):
     with unless_stalled(0.1):
         subprocess.run(f"kill -STOP {os.getpid()}; sleep 0.5; kill -CONT {os.getpid()}", shell=True)
         assert scale > 1
+
+@pytest.mark.parametrize("first", [0, 2])
+def test_command(first):
+    codes = [first, 1]
+    def command():
+        if len(codes) == 2:
+            subprocess.run(f"kill -STOP {os.getpid()}; sleep 0.15; kill -CONT {os.getpid()}", shell=True)
+        return subprocess.CompletedProcess([], codes.pop(0), b"", b"")
+    fails_with(command, 1)
 
 @pytest.mark.parametrize("name", ["listed", "other"])
 def test_skip(name):
@@ -51,7 +61,8 @@ def lines(tmp_path_factory):
 
 def test_only_a_measured_stall_earns_a_rerun_and_the_summary_counts_it(lines):
     assert any("test_unexplained FAILED" in line for line in lines), lines
-    assert lines[-1] == "1 passed, 2 failed, 1 skipped, 1 rerun", lines
+    assert any("test_command[0] FAILED" in line for line in lines), lines
+    assert lines[-1] == "2 passed, 3 failed, 1 skipped, 2 rerun", lines
 
 
 def test_a_skip_that_is_not_listed_fails_with_the_line_to_add(lines):

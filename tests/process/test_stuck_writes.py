@@ -5,11 +5,12 @@ import subprocess
 import pytest
 
 from shim import start_with_shims
+from slow_machine import scaled, unless_stalled
 from synod_cluster import PATIENCE, STEADY, SYNOD, Cluster, wait_for
 
 # The leader must outlast a stall, because nobody can be elected while two logs hang. Writes count as stuck after six
 # election timeouts, which would be a minute with that of STEADY.
-TIMING = STEADY["timing"] | {"election_ms": "2s", "disk_stuck_ms": 600_000}
+ELECTION_S = 2
 
 
 def abandon_a_put(node):
@@ -24,8 +25,10 @@ def abandon_a_put(node):
             put.kill()
 
 
-def test_probes_status_why_and_the_metric_report_stuck_writes():
-    with Cluster(sections={"timing": TIMING}) as c:
+@scaled
+def test_probes_status_why_and_the_metric_report_stuck_writes(scale):
+    timing = STEADY["timing"] | {"election_ms": f"{ELECTION_S * scale}s", "disk_stuck_ms": 600_000}
+    with unless_stalled(ELECTION_S * scale / 2), Cluster(sections={"timing": timing}) as c:
         shims = start_with_shims(c)
         node = c[c.wait_leader()]
         c.put("a", "0", node=node.id)
@@ -34,7 +37,7 @@ def test_probes_status_why_and_the_metric_report_stuck_writes():
             shim.hang("log")
         abandon_a_put(node)
 
-        wait_for(lambda: node.metric("synod_writes_stuck"), "the metric", 2 * PATIENCE)
+        wait_for(lambda: node.metric("synod_writes_stuck"), "the metric", 2 * PATIENCE * scale)
         for path in "/health", "/readyz":
             status, body = node.http(path)
             assert status == 503

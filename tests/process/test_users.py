@@ -17,7 +17,7 @@ from base64 import b64decode
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from commands import Newcomer, etcdctl, fails_with, intercept, relay, said
+from commands import Newcomer, etcdctl, fails_with, intercept, relay, said, wait_refusal
 from console import CLUSTER, blocks, console
 from load import BENCH
 from slow_machine import scaled, within
@@ -372,8 +372,8 @@ def test_commands_say_what_to_do_and_status_needs_no_quorum():
         c.kill(2, 3)
         for user in "", "ada":
             wait_for(lambda: run(c, "member list --timeout 2s", user).returncode == OK, "the list")
-            fails_with(lambda: run(c, "status --timeout 2s", user), REFUSED, "quorum: 1 of 3")
-        said(fails_with(lambda: run(c, "put app/a 1 --timeout 500ms", "ada"), REFUSED, "nothing was done"), REFUSED)
+            wait_refusal(lambda: run(c, "status --timeout 2s", user), REFUSED, "quorum: 1 of 3")
+        said(wait_refusal(lambda: run(c, "put app/a 1 --timeout 500ms", "ada"), REFUSED, "nothing was done"), REFUSED)
 
 
 def test_a_local_cluster_starts_again_without_a_login():

@@ -6,7 +6,7 @@ is and goes on; where there is no majority nobody is answered, and nobody stops.
 import os
 import shutil
 
-from commands import fails_with
+from commands import wait_refusal
 from load import Load, check
 from synod_cluster import LOCAL, REFUSED, STEADY, TIMED_OUT, Cluster, wait_for
 
@@ -65,8 +65,8 @@ def majority_goes_on(engine):
 
 def refused(c, node, *command, flags=()):
     """Waits until the node says that its state is contested, and that it did nothing."""
-    fails_with(lambda: c.cli(*command, node=node, flags=["--timeout", "300ms", *flags]),
-               REFUSED if command[0] == "put" else TIMED_OUT, "no majority has decided")
+    wait_refusal(lambda: c.cli(*command, node=node, flags=["--timeout", "300ms", *flags]),
+                 REFUSED if command[0] == "put" else TIMED_OUT, "no majority has decided")
 
 
 def one_against_one(engine):

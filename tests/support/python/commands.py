@@ -10,7 +10,10 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
+from slow_machine import rerun_if_slow, unless_stalled
 from synod_cluster import CALL_TIMEOUT, OK, PATIENCE, SYNOD, Node, free_ports, synod, wait_for
+
+LATE_S = 0.1  # CLIENT_LATE_US: a command waits this long after its timeout to hear that nothing was done.
 
 
 def said(result, code, *words):
@@ -22,16 +25,30 @@ def said(result, code, *words):
 
 
 def fails_with(command, code, *words):
-    """For a command that must fail, and that has a short --timeout. A slow machine may use that up
-    before the answer under test comes, so command() is repeated until it ends with this code and
-    says all the words. It must never succeed. Gives the last result."""
+    """For a command that must fail with this code and all the words, and that has a short --timeout. A stall
+    may use that up first, so a measured one earns a rerun. None excuses a success. Gives the result."""
+    def attempt(_scale):
+        with unless_stalled(LATE_S / 2, disk=True):
+            result = command()
+            assert result.returncode == OK or ended_with(result, code, words), result
+        assert result.returncode != OK, result
+        return result
+    return rerun_if_slow(f"a command that must fail with {words}", attempt)
+
+
+def ended_with(result, code, words):
+    return result.returncode == code and all(word in (result.stdout + result.stderr).decode() for word in words)
+
+
+def wait_refusal(command, code, *words):
+    """Polls with command() until a node has noticed something, such as a dead peer, and the command fails
+    with this code and all the words. It must never succeed. Gives the last result."""
     results = []
 
     def fails_so():
         results.append(result := command())
         assert result.returncode != OK, result
-        text = (result.stdout + result.stderr).decode()
-        return result.returncode == code and all(word in text for word in words)
+        return ended_with(result, code, words)
     try:
         wait_for(fails_so, f"exit code {code} with {words}")
     except AssertionError:

@@ -21,11 +21,13 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
+from typing import TypeVar
 
 from synod_cluster import Timeout
 
 SCALES = (1, 3, 9)
 TICK_SECONDS = 0.02
+T = TypeVar("T")
 
 
 class _TooSlowError(AssertionError):
@@ -86,16 +88,20 @@ def within(seconds: float) -> Iterator[None]:
             raise _TooSlowError(f"a step that has {seconds:g} s failed after {took:.1f} s") from error
 
 
+def rerun_if_slow(name: str, attempt: Callable[[int], T]) -> T:
+    """Calls attempt(scale) again only after a failure that a measurement explains, and reports each rerun."""
+    for scale in SCALES[:-1]:
+        try:
+            return attempt(scale)
+        except _TooSlowError as error:
+            print(f"# rerun of {name}: {error}\n", end="", flush=True)  # One write, because threads call this too.
+    return attempt(SCALES[-1])
+
+
 def scaled(case: Callable[..., None]) -> Callable[..., None]:
     """Gives the case the factor for its timers, as its last argument."""
 
     def run(*arguments: object) -> None:
-        for scale in SCALES[:-1]:
-            try:
-                case(*arguments, scale)
-                return
-            except _TooSlowError as error:
-                print(f"# rerun of {case.__name__} with longer timers: {error}", flush=True)
-        case(*arguments, SCALES[-1])
+        rerun_if_slow(f"{case.__name__} with longer timers", lambda scale: case(*arguments, scale))
 
     return run
