@@ -495,6 +495,18 @@ static void draw_faults(struct swarm *w)
     }
 }
 
+/* Liveness asks for every answer within 15 election timeouts. All callers may wait at one node, and
+ * each write may need a slot and two phases of its own. On long links, the pipeline must therefore
+ * be wide enough, or else the run would show only that the node is overloaded. */
+static void widen_pipeline(struct swarm *w)
+{
+    struct scenario *s = w->s;
+    uint64_t writes = s->clients + s->users + 2 * (uint64_t) s->holders; /* leases also expire */
+    uint64_t serial_us = writes * 2 * (2 * s->delay.max + s->log_disk.max);
+    s->options[OPTION_INFLIGHT] =
+        u64_max(s->options[OPTION_INFLIGHT], 1 + serial_us / (10 * w->election_us));
+}
+
 void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
                     const struct swarm_options *options, struct scenario *ret_scenario)
 {
@@ -531,6 +543,7 @@ void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
     swarm_rot(&w);
     swarm_grpc(&w);
     if (ret_scenario->mode == SCENARIO_LIVENESS) {
+        widen_pipeline(&w);
         swarm_end_liveness(&w);
     }
     ASSERT(scenario_check(ret_scenario, NULL) == OK);

@@ -278,3 +278,14 @@ TEST(test_swarm_draws_slow_long_and_unreliable_links)
     assert_true(losing >= SEEDS / 6 && doubling >= SEEDS / 6 && slowest >= SEEDS / 6);
     assert_true(longest >= SEEDS / 100 && bursts >= SEEDS / 30);
 }
+
+/* With one slot at a time, this seed's 15 callers would queue for longer than their calls last. */
+TEST(test_swarm_does_not_ask_an_overloaded_node_for_liveness)
+{
+    struct scenario s;
+    swarm_scenario(raft(), 1798582396484, &ANY, &s);
+    assert_int_equal(s.mode, SCENARIO_LIVENESS);
+    assert_int_equal(s.clients + s.holders, 15);
+    assert_int_equal(s.options[OPTION_INFLIGHT], 2);
+    scenario_release(&s);
+}
