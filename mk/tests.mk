@@ -55,7 +55,7 @@ process_needs = $(NODE_PROGRAMS) \
           grep -qE '(from|import) interface|"make[" ].*-o\b' $1 && echo all)
 
 # $(call run_by,SOURCES): the programs that these tests run.
-run_by = $(sort $(patsubst %.c,$(OUT)/%,$(filter tests/%.c,$1)) $(if $(filter lab/%,$1),$(BIN)/synod-sim) \
+run_by = $(sort $(patsubst %.c,$(OUT)/%,$(filter tests/%.c,$1)) $(if $(filter lab/% %.fault,$1),$(BIN)/synod-sim) \
   $(foreach source,$(filter-out $(RUN_NOTHING),$1),$(or $(RUN_BY_$(notdir $(source))), \
     $(if $(filter tests/process/%,$(source)),$(call process_needs,$(source))))))
 

@@ -19,6 +19,7 @@ PRODUCT = "libkv.a libnet.a libproto.a libconsensus.a libbase.a"
         ("test_install_deps.py unit/test_map.c", "test_map death.c libbase.a"),
         ("unit/test_json_to_pb.c", "test_json_to_pb json_pieces.c libproto.a libconsensus.a libbase.a"),
         ("test_stuck_writes.py", f"{NODE} {PRODUCT}"),
+        ("shrunk/trial-within", f"{PRODUCT} synod-sim liblab.a"),
         ("test_bench_links.py", f"{NODE} {PRODUCT} synod-sim liblab.a"),
     ],
 )
