@@ -176,6 +176,8 @@ struct node {
     bool time_troubled;           /* its clock was wrong, or it got too little CPU */
     uint64_t log_since_us;        /* of log_group */
     uint64_t flush_since_us;
+    uint64_t configuration; /* that sim_io_judge saw last, */
+    uint64_t configured_us; /* and since when */
     uint64_t elections;     /* as sim_io_judge saw them last */
     uint64_t lies_until_us; /* what it says is synced is not */
     uint64_t paused_until_us;

@@ -453,17 +453,25 @@ void sim_io_judge(struct sim *sim, struct node *n)
     replica_status(n->replica, &status);
     bool stood = status.consensus.elections > n->elections;
     n->elections = status.consensus.elections;
+    if (status.consensus.configuration != n->configuration) {
+        n->configuration = status.consensus.configuration;
+        n->configured_us = sim->now_us;
+    }
     configuration_voters(replica_members(n->replica), &voters);
     /* Gossip notices it in two rounds, and a hand-over is given up after a time-out. */
+    uint64_t hand_over_us = o[OPTION_ELECTION] + 2 * o[OPTION_HEARTBEAT];
     uint64_t limit_us = u64_max(o[OPTION_DISK_STUCK], 16 * (s->log_disk.max + s->state_disk.max)) +
-                        3 * o[OPTION_GOSSIP] + o[OPTION_ELECTION] + 2 * o[OPTION_HEARTBEAT];
+                        3 * o[OPTION_GOSSIP] + hand_over_us;
+    /* An older stop-sign may appoint the node again, and it then needs another hand-over. */
+    bool stays =
+        status.consensus.role == ROLE_LEADER && sim->now_us > n->configured_us + hand_over_us;
     bool judged = sim->now_us - since_us > limit_us && voters.count > 1 &&
                   status.consensus.configuration == replica_members(n->replica)->number &&
                   engine_has_leader(engine_by_id(status.consensus.engine));
     for (uint32_t i = 1; judged && i <= s->nodes; i++) {
         judged = i == n->number || !(sim->nodes[i].disk_troubled || sim->nodes[i].time_troubled);
     }
-    if (judged && (stood || status.consensus.role == ROLE_LEADER)) {
+    if (judged && (stood || stays)) {
         run_fail(sim->run, "D10", "node %u %s, although only its disk hangs, since %" PRIu64 " ms",
                  n->number, stood ? "starts an election" : "leads",
                  (sim->now_us - since_us) / 1000);
