@@ -94,9 +94,10 @@ def test_quota_stops_puts_until_there_is_room_also_if_a_member_dies():
 
 
 def test_disks_that_fill_together_recover():
+    """The disks hold about 34 MB of values, well above the 21 MB of garbage that these nodes may leave alone."""
     with Cluster(engine="raft", sections={} if DISK_MIB else SMALL) as c, contextlib.ExitStack() as stack:
         for i in c.ids:
-            stack.enter_context(Disk(c, i, f"{DISK_MIB or 112}m"))
+            stack.enter_context(Disk(c, i, f"{DISK_MIB or 144}m"))
         c.start()
         keys = flood(c, int(os.environ.get("SYNOD_VALUE_SIZE", 30000)))
         assert set(alarms(c).values()) <= {"disk"}
