@@ -224,6 +224,7 @@ static void requeue_lost(struct accept_peer *peer, struct engine *e, struct flow
     bool takes_values = accepted->last != 0;
     struct list_node *front = peer->waiting.head.next;
     uint64_t lost = 0;
+    bool kept = false;
     LIST_FOR_EACH_SAFE(&peer->flying, node, after) {
         struct accept_item *item = item_of(node);
         if (item->serial >= accepted->ctx) {
@@ -232,12 +233,14 @@ static void requeue_lost(struct accept_peer *peer, struct engine *e, struct flow
         lost = item->serial;
         if (is_chosen(e->log, item->entry.index) && !takes_values) {
             item_free(&peer->flying, item); /* if the peer lacks the value, its learner asks */
+        } else if (accepted->reject) {
+            kept = true; /* N1: it stays in flight, so probes go on until the peer has room */
         } else {
             list_remove(node);
             list_insert_between(front->prev, node, front);
         }
     }
-    if (lost != 0) {
+    if (lost != 0 && !kept) {
         flow_lost_to(flow, lost);
     }
 }

@@ -344,6 +344,7 @@ void acceptor_on_accept(struct acceptor *a, struct engine *e, const struct messa
     struct answer_run run = {e, m, NULL, a->all_slots};
     if (m->entries_count == 0) {
         run_at(&run, MSG_PAXOS_ACCEPTED, 1, 0)->last = 0; /* a probe: the range is empty */
+        run.m->reject = m->commit >= log_commit(e->log) && !log_has_room(e->log, m->commit + 1);
     }
     for (uint32_t k = 0; k < m->entries_count; k++) {
         const struct entry entry = {m->entries[k].index, m->epoch, m->entries[k].value};

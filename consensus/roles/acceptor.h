@@ -19,6 +19,7 @@
  * carry values, a NACK with `reject` takes its place: it refuses nothing, and follows the first
  * answer in the bulk lane. A proposer that gets it and still lacks that answer asks again without
  * `reject`. An ACCEPT without entries is a probe too, and is answered by an ACCEPTED for no slot.
+ * That has `reject` if the log has no room for any slot above the proposer's commit index.
  *
  *     type             fields
  *     PAXOS_PROMISE    epoch = ballot; [pos.index, last] the slots covered; entries: what was

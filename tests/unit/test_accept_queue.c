@@ -92,6 +92,27 @@ TEST(test_accept_queue_sends_again_only_what_the_answer_to_a_probe_has_overtaken
     accept_queue_clear(&queue);
 }
 
+TEST(test_accept_queue_peer_without_room_gets_only_probes_until_it_has_some)
+{
+    start_queue(false);
+    add(1);
+    assert_int_equal(next().count, 1);
+    for (uint32_t i = 0; i < 3; i++) {
+        const struct accept probe = time_out();
+        assert_true(probe.serial != 0 && probe.count == 0);
+        accept_queue_hear(&queue, engine,
+                          &(struct message) {.type = MSG_PAXOS_ACCEPTED,
+                                             .from = PEER,
+                                             .epoch = BALLOT,
+                                             .ctx = probe.serial,
+                                             .reject = true});
+        assert_int_equal(next().serial, 0);
+    }
+    answer(time_out());
+    assert_int_equal(next().count, 1);
+    accept_queue_clear(&queue);
+}
+
 TEST(test_accept_queue_withdrawn_proposal_is_not_sent_again)
 {
     start_queue(false);
