@@ -1,3 +1,4 @@
+# run-tests: long
 """`make test T=NAME` builds what the test runs, and no more (CONTRIBUTING.md)."""
 
 import os
@@ -12,7 +13,6 @@ NODE = "synod synod-bench shim_preload.so"
 PRODUCT = "libkv.a libnet.a libproto.a libconsensus.a libbase.a"
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "built"),
     [
