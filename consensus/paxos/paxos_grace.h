@@ -4,9 +4,9 @@
  * A phase that a rival interrupts is never measured. So if phases suddenly take longer than anybody
  * waits, all of them are interrupted, and the values in their promises fill the links ever more.
  * This rule needs no measurement: a ballot gets as much time as the slot has waited before it. The
- * time doubles with every ballot until it is enough, and a ballot that wastes it only doubles the
- * wait. Small values cannot fill a link, so their slots never wait for it. Nothing safe depends on
- * the rule.
+ * time doubles with every ballot, up to a limit, and a ballot that wastes it only doubles the wait.
+ * The rule applies only after a promise has carried much data, because it would slow down other
+ * recoveries. Nothing safe depends on it.
  */
 #ifndef SYNOD_CONSENSUS_PAXOS_PAXOS_GRACE_H
 #define SYNOD_CONSENSUS_PAXOS_PAXOS_GRACE_H
@@ -20,7 +20,7 @@ struct grace {
     uint64_t index;    /* the lowest unfinished slot */
     uint64_t ballot;   /* the highest one that this node's acceptor has seen there, or 0 */
     uint64_t until_us; /* the end of that ballot's time */
-    bool heavy;        /* the owner sets it when a promise brings large values */
+    bool heavy;        /* the owner sets it when a promise carries much data */
 };
 
 /* Call it after each change of the log, with the highest slot in use. A node that has no quorum
