@@ -124,7 +124,7 @@ class System(Cluster):
 
     @contextlib.contextmanager
     def bare_load(self, op, nodes=None, quiet=False, **flags):
-        """synod-bench in the background. Its connections go to the nodes in turn."""
+        """Runs synod-bench in the background, and waits until its load begins. It connects to the nodes in turn."""
         flags = {"endpoints": ",".join(n.endpoint for n in nodes or self.by_rank()),
                  "server_pids": ",".join(str(self[i].pid) for i in self.running()),
                  "connections": 16, "clients": 256, "write_out": "json",
@@ -134,6 +134,7 @@ class System(Cluster):
         with subprocess.Popen([BENCH, op, *words], stdout=subprocess.PIPE,
                               stderr=subprocess.DEVNULL if quiet else None) as process:
             try:
+                wait_for(lambda: process.poll() is not None or has_begun(process), "the load to begin", LONG, 0.005)
                 yield process
             finally:
                 process.kill()
@@ -180,6 +181,12 @@ class System(Cluster):
         """For each node, how often the LevelDBs of its state have written this into their LOG."""
         return [sum(len(re.findall(pattern, path.read_text())) for path in Path(n.data_dir).glob("state*/**/LOG"))
                 for n in self.nodes.values()]
+
+
+def has_begun(process: subprocess.Popen[bytes]) -> bool:
+    """synod-bench catches SIGINT from its first call on. Before that, finish() would kill it."""
+    caught = re.findall(r"SigCgt:\s*(\w+)", Path(f"/proc/{process.pid}/status").read_text())[0]
+    return bool(int(caught, 16) & 1 << (signal.SIGINT - 1))
 
 
 def report(process):

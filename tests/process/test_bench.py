@@ -135,6 +135,30 @@ def test_script_prints_its_rows(words="put get one idle limits", last=""):
             assert 0 < put_run["loop_cpu_us_per_op"] < put_run["server_cpu_us_per_op"], put_run
 
 
+def script_with_loads(folder, words, perl):
+    """Runs the script with a synod-bench that runs this code first. A shell or Python would catch SIGINT."""
+    program = folder / "synod-bench"
+    program.write_text(f"#!/usr/bin/env perl\n{perl}; exec $ENV{{REAL_BENCH}}, @ARGV;\n")
+    program.chmod(0o755)
+    bench = script(folder, f"{words} --seconds 0.1 --systems raft", stderr=subprocess.PIPE,
+                   env={**os.environ, "SYNOD_BENCH": program, "REAL_BENCH": BENCH})
+    error = bench.communicate()[1]
+    return bench.returncode, error
+
+
+@pytest.mark.long
+def test_script_waits_for_a_flood_that_begins_late(tmp_path):
+    status, error = script_with_loads(tmp_path, "flood", "sleep 2 if grep /--connections=500/, @ARGV")
+    assert status == 0, error
+    runs = json.loads((tmp_path / "bench.json").read_text())["runs"]
+    assert runs["polite, connections"]["raft"][0]["flood_per_second"] > 0, runs
+
+
+def test_script_ends_with_the_cause_of_a_broken_measurement(tmp_path):
+    status, error = script_with_loads(tmp_path, "put", "exit 9")
+    assert status == 1 and error.endswith("  raft: AssertionError: synod-bench has ended with 9\n"), error
+
+
 def test_script_replaces_only_the_results_of_the_performance_page(tmp_path):
     original = Path(ROOT, "docs/guide/performance.md").read_text()
     runs = {"etcd": [{"ops_per_second": 100, "p99_us": 9000}],
