@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from multiprocessing.sharedctypes import Synchronized
 from typing import Any
 
-from bench_cluster import PUT, RANGE, System, finish
+from bench_cluster import LONG, PUT, RANGE, System, finish
 from raw_grpc import (
     DATA,
     END_STREAM,
@@ -25,6 +25,7 @@ from raw_grpc import (
     put_request,
     range_request,
 )
+from synod_cluster import wait_for
 
 Figures = dict[str, Any]
 Flood = contextlib.AbstractContextManager[None]
@@ -88,6 +89,7 @@ def lists(cluster: System, run: Figures) -> Iterator[None]:
     began = time.monotonic()
     process.start()
     try:
+        wait_for(lambda: count.value or not process.is_alive(), "the first list", LONG)
         with cluster.health_check(cluster.by_rank()):
             yield
         assert process.is_alive(), "the lists have failed"
