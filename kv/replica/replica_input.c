@@ -278,6 +278,9 @@ void replica_disk_measured(struct replica *r, const struct disk_measure *disk)
 
 void replica_disk_damaged(struct replica *r, uint8_t damage)
 {
+    if ((r->disk.damage & ~damage) != 0) {
+        verifier_withdraw(&r->verifier);
+    }
     disk_monitor_damaged(&r->disk, damage);
     r->sender.unreadable = r->sender.unreadable && (damage & DAMAGE_STATE) != 0;
 }

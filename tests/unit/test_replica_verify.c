@@ -102,3 +102,17 @@ TEST(test_replica_verify_scrub_answers_only_requests_from_before_its_start)
     assert_int_equal(exchange((struct told) {.request = 8}).answer, 8);
     assert_int_equal(replica_scrub_wanted(node.replica), 0);
 }
+
+TEST(test_replica_verify_scrub_that_found_damage_does_not_vouch_for_the_next_state)
+{
+    const struct told asks = {.request = 7};
+    node_start();
+    (void) exchange(asks);
+    replica_disk_damaged(node.replica, DAMAGE_STATE);
+    replica_scrubbed(node.replica, replica_scrub_wanted(node.replica));
+    assert_int_equal(exchange(asks).answer, 7);
+    replica_disk_damaged(node.replica, 0);
+    assert_int_equal(exchange(asks).answer, 0);
+    replica_scrubbed(node.replica, replica_scrub_wanted(node.replica));
+    assert_int_equal(exchange(asks).answer, 7);
+}

@@ -58,3 +58,12 @@ void verifier_forget(struct verifier *v, const struct peer *peer)
 {
     v->peers[peer->slot].report = (struct verify_report) {0};
 }
+
+void verifier_withdraw(struct verifier *v)
+{
+    for (uint32_t slot = 0; slot < NODES_MAX; slot++) {
+        if (v->peers[slot].report.request != 0) {
+            v->peers[slot].number = ++v->asked;
+        }
+    }
+}

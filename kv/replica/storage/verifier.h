@@ -43,5 +43,8 @@ bool verifier_ask_self(struct verifier *v, const struct peer *self);
 struct verify_report verifier_report(const struct verifier *v, const struct peer *peer);
 void verifier_hear(struct verifier *v, const struct peer *peer, struct verify_report report);
 void verifier_forget(struct verifier *v, const struct peer *peer);
+/* Takes back this node's answers until it has scrubbed again. Call it when damage goes away, or a
+ * scrub that found the damage would pass for a clean one. */
+void verifier_withdraw(struct verifier *v);
 
 #endif
