@@ -217,6 +217,27 @@ TEST(test_membership_observer_forwards_nothing_to_the_leader_of_an_earlier_confi
     assert_int_equal(node_sent(MSG_REPLICA_FORWARD)->to, 2);
 }
 
+TEST(test_membership_observer_keeps_its_proposer_until_that_stops)
+{
+    node_make(&scripted_leaderless_ops, 3);
+    node.options.gossip_us = ROUND_US;
+    node_start();
+    struct configuration next = successor_of(replica_members(node.replica));
+    next.attributes[0].suffrage = SUFFRAGE_LEARNER;
+    const struct stamp stamp = enter(&next);
+    assert_ok(node_put(1, "a", "1"));
+    gossip(3, .stamp = stamp, .hint = {3, epoch_first(1)});
+    node_pass(ROUND_US);
+    assert_int_equal(node_sent(MSG_REPLICA_FORWARD)->to, 3);
+    node_forget_sent();
+    gossip(2, .stamp = stamp, .hint = {2, epoch_first(1)});
+    node_turn();
+    assert_null(node_sent(MSG_REPLICA_FORWARD));
+    gossip(3, .stamp = stamp, .hint = {3, epoch_first(1)}, .reject = true);
+    node_turn();
+    assert_int_equal(node_sent(MSG_REPLICA_FORWARD)->to, 2);
+}
+
 /* Changes. */
 
 /* Makes a call, and gives it the read point that it may ask for. */

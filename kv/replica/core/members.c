@@ -292,8 +292,10 @@ uint32_t members_proposer_heard(const struct members *ms)
             !members_present(ms, peer)) {
             continue;
         }
-        if (best == NULL ||
-            (engine_has_leader(ctx->engine) ? peer->epoch > best->epoch : best->stopping)) {
+        /* N1: without a leader, the proposer in use stays, because a change resends all batches. */
+        bool stays = peer->id == ctx->leader && !peer->stopping;
+        if (best == NULL || (engine_has_leader(ctx->engine) ? peer->epoch > best->epoch
+                                                            : best->stopping || stays)) {
             best = peer;
         }
     }
