@@ -189,6 +189,7 @@ void learner_on_learn_reply(struct learner *n, struct engine *e, const struct me
     int rank = membership_rank(&e->options.members, m->from);
     ASSERT(rank >= 0);
     learner_note_commit(n, e, m);
+    n->unanswered &= ~(UINT64_C(1) << rank);
     uint64_t before = log_commit(e->log);
     for (uint32_t k = 0; k < m->entries_count; k++) {
         learner_choose(n, e, &m->entries[k]);
@@ -307,6 +308,7 @@ static void ask(struct learner *n, struct engine *e, int prefer)
 {
     uint64_t last = last_missing(n, e);
     n->tried |= n->asked; /* no answer in time */
+    n->unanswered |= n->asked;
     n->asked = 0;
     if (last < n->watch_index || engine_pulls(e) || e->now_us < n->pull_us) {
         n->ask_us = e->now_us + u64_max(e->options.heartbeat_us / 4, 1);
@@ -324,7 +326,8 @@ static void ask(struct learner *n, struct engine *e, int prefer)
     n->asked_last = without_held(e->log, u64_min(last, n->peer_commit[rank]));
     n->asked_us = e->now_us;
     engine_mark(e, MARK_LEARN_ASKED);
-    send_question(n, e, (uint32_t) rank, false);
+    /* N1: a peer that may yet answer an earlier question gets only a probe. */
+    send_question(n, e, (uint32_t) rank, (n->unanswered & n->asked) != 0);
 }
 
 /* Notes which slots have been known as chosen for longer than the pause between two heartbeats. */
