@@ -69,11 +69,6 @@
 #include "consensus/multipaxos/multipaxos.h"
 #include "consensus/timer_policy.h"
 
-static struct multipaxos *mp_of(struct engine *e)
-{
-    return container_of(e, struct multipaxos, e);
-}
-
 static const struct multipaxos *mp_of_const(const struct engine *e)
 {
     return (const struct multipaxos *) (const void *) e; /* `e` is the first member */
@@ -154,7 +149,7 @@ void mp_step_down(struct multipaxos *mp, const char *why)
     mp->role = ROLE_FOLLOWER;
     mp->view.leader = 0;
     mp->view.confirmed = false;
-    mp_reads_fail(mp, ERR_NO_LEADER);
+    leader_reads_fail(&mp->reads, &mp->e);
     mp_candidate_clear(mp);
     if (led) {
         mp->dropped += mp->lead.next - mp->lead.first;
@@ -338,7 +333,7 @@ static void on_heartbeat_reply(struct multipaxos *mp, const struct message *m)
         mp_on_higher(mp, m->hint.epoch, "heartbeat refused");
         return;
     }
-    mp_reads_confirm(mp, mp_rank(mp, m->from), m->ctx);
+    leader_reads_on_echo(&mp->reads, &mp->e, m);
 }
 
 static void on_nack(struct multipaxos *mp, const struct message *m)
@@ -395,7 +390,7 @@ static void multipaxos_settle(struct engine *e)
     int prefer = mp->view.confirmed ? mp_rank(mp, mp->view.leader) : -1;
     mp->poll_us = learner_poll(&mp->learner, e, prefer == e->self_rank ? -1 : prefer);
     uint64_t due = u64_min(mp->heartbeat_us, mp->poll_us);
-    due = u64_min(due, mp_reads_deadline(mp));
+    due = u64_min(due, leader_reads_deadline(&mp->reads, e));
     if (mp->role == ROLE_LEADER) {
         due = u64_min(due, accept_queue_deadline(&mp->accepts, e));
     } else if (mp->candidate.stage != MP_IDLE) {
@@ -429,6 +424,8 @@ static void multipaxos_start(struct engine *e, const struct hard_state *hard)
     }
     /* Read rounds of an earlier life are not mistaken for ours. */
     mp->reads.round = rng_u64(&e->rng) >> 16;
+    mp->reads.request = mp->reads.round;
+    mp->reads.ops = &mp_read_ops;
     mp->heartbeat_us = e->now_us;
     mp_election_reset(mp);
     if (e->options.members.count == 1) {
@@ -455,7 +452,7 @@ static void multipaxos_destroy(struct engine *e)
     struct multipaxos *mp = mp_of(e);
     mp_candidate_clear(mp);
     mp_lead_clear(mp);
-    free(mp->reads.at);
+    leader_reads_release(&mp->reads);
     free(mp);
 }
 
@@ -474,7 +471,7 @@ static void multipaxos_tick(struct engine *e)
             mp_stand(mp);
         }
     }
-    mp_reads_tick(mp);
+    leader_reads_tick(&mp->reads, e);
     if (e->now_us >= mp->heartbeat_us) {
         mp_send_heartbeats(mp);
     }
@@ -556,7 +553,8 @@ static bool multipaxos_can_propose(const struct engine *e)
 
 static int multipaxos_read(struct engine *e, uint64_t ctx)
 {
-    return mp_read(mp_of(e), ctx);
+    struct multipaxos *mp = mp_of(e);
+    return mp->view.confirmed ? leader_reads_add(&mp->reads, e, ctx) : ERR_NO_LEADER;
 }
 
 static void multipaxos_applied(struct engine *e)
@@ -610,7 +608,7 @@ static void multipaxos_status(const struct engine *e, struct consensus_status *s
 static void multipaxos_flush(struct engine *e)
 {
     struct multipaxos *mp = mp_of(e);
-    mp_reads_flush(mp);
+    leader_reads_flush(&mp->reads, e);
     if (mp->role == ROLE_LEADER) {
         mp_lead_flush(mp);
     }

@@ -11,6 +11,7 @@
 
 #include "consensus/engine.h"
 #include "consensus/election/failover.h"
+#include "consensus/election/leader_reads.h"
 #include "consensus/reach.h"
 #include "consensus/roles/accept_queue.h"
 #include "consensus/roles/acceptor.h"
@@ -89,24 +90,6 @@ struct mp_leader {
     uint64_t hub_us; /* when a better place is looked for again */
 };
 
-struct mp_read {
-    uint64_t ctx;
-    uint32_t node;  /* who asked: 0 this node's replica, else the follower to answer */
-    uint64_t round; /* of confirmation, or of the question to the leader; 0: not sent yet */
-    uint64_t index;
-    uint64_t asked_us;
-};
-
-struct mp_reads {
-    struct mp_read *at; /* in the order asked */
-    uint32_t count;
-    uint32_t capacity;
-    uint32_t unsent;           /* how many at the end have no round yet */
-    uint64_t round;            /* newest one sent */
-    uint64_t acked[NODES_MAX]; /* by rank: newest round echoed */
-    uint64_t resend_us;
-};
-
 struct multipaxos {
     struct engine e;
     struct acceptor acceptor;
@@ -118,7 +101,7 @@ struct multipaxos {
     uint32_t led_by; /* who led last, as far as it said so itself; 0: nobody in this life */
     struct mp_candidate candidate;
     struct mp_leader lead;
-    struct mp_reads reads;
+    struct leader_reads reads;
     struct reach reach;
     struct hub_watch hub;
     struct failover failover;
@@ -130,6 +113,11 @@ struct multipaxos {
     uint64_t leader_changes;
     uint64_t dropped;
 };
+
+static inline struct multipaxos *mp_of(struct engine *e)
+{
+    return container_of(e, struct multipaxos, e);
+}
 
 /* engine_multipaxos.c */
 int mp_rank(const struct multipaxos *mp, uint32_t node);
@@ -165,12 +153,7 @@ void mp_lead_tick(struct multipaxos *mp);
 void mp_on_accepted(struct multipaxos *mp, const struct message *m);
 
 /* multipaxos_read.c */
-int mp_read(struct multipaxos *mp, uint64_t ctx);
-void mp_reads_flush(struct multipaxos *mp);
-void mp_reads_confirm(struct multipaxos *mp, int rank, uint64_t round);
-void mp_reads_fail(struct multipaxos *mp, int err);
-void mp_reads_tick(struct multipaxos *mp);
-uint64_t mp_reads_deadline(const struct multipaxos *mp);
+extern const struct leader_reads_ops mp_read_ops;
 void mp_on_read(struct multipaxos *mp, const struct message *m);
 void mp_on_read_reply(struct multipaxos *mp, const struct message *m);
 

@@ -126,7 +126,7 @@ void mp_stand(struct multipaxos *mp)
                                              .epoch = mp->acceptor.promised_all});
     }
     mp->view.leader = 0;
-    mp_reads_fail(mp, ERR_NO_LEADER);
+    leader_reads_fail(&mp->reads, e);
     c->stage = MP_ASKING;
     c->attempt++;
     c->asked_us[c->attempt % ARRAY_SIZE(c->asked_us)] = e->now_us;
@@ -262,7 +262,7 @@ void mp_prepare(struct multipaxos *mp)
     enum acceptor_result result = acceptor_promise_all(&mp->acceptor, e, c->ballot);
     ASSERT(result == ACCEPTOR_YES);
     mp->view = (struct mp_view){.leader = 0, .ballot = c->ballot};
-    mp_reads_fail(mp, ERR_NO_LEADER); /* told to take over, a follower comes here directly */
+    leader_reads_fail(&mp->reads, e); /* told to take over, a follower comes here directly */
     engine_trace(e, (struct trace_event){.kind = TRACE_PROMISE,
                                          .epoch = c->ballot,
                                          .index = c->first,

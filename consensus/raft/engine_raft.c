@@ -76,7 +76,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint32_t leader)
     r->transfer_to = 0;
     r->leader = leader;
     if (changed) {
-        raft_reads_requeue(r);
+        leader_reads_restart(&r->reads, &r->base);
         engine_trace(&r->base, (struct trace_event){.kind = TRACE_BECAME_FOLLOWER,
                                                     .epoch = term,
                                                     .to = leader});
@@ -188,7 +188,7 @@ static void (*const handlers[])(struct raft *r, const struct message *m) = {
 static void settle(struct engine *e)
 {
     struct raft *r = raft_of(e);
-    uint64_t at = raft_reads_deadline(r);
+    uint64_t at = leader_reads_deadline(&r->reads, e);
     if (r->role == ROLE_LEADER) {
         at = u64_min(at, raft_leader_deadline(r));
     } else {
@@ -217,7 +217,8 @@ static void start(struct engine *e, const struct hard_state *hard)
     r->recovered_term = hard->epoch;
     r->vote = hard->vote;
     r->role = ROLE_FOLLOWER;
-    r->batch = rng_u64(&e->rng) >> 1;
+    r->reads.ops = &raft_read_ops;
+    r->reads.request = rng_u64(&e->rng) >> 1;
     log_commit_to(e->log, u64_min(hard->commit, log_last(e->log)));
     engine_trace(e, (struct trace_event){.kind = TRACE_START,
                                          .epoch = r->term,
@@ -238,14 +239,14 @@ static void lead(struct engine *e)
 static void destroy(struct engine *e)
 {
     struct raft *r = raft_of(e);
-    free(r->reads);
+    leader_reads_release(&r->reads);
     free(r);
 }
 
 static void tick(struct engine *e)
 {
     struct raft *r = raft_of(e);
-    raft_reads_tick(r);
+    leader_reads_tick(&r->reads, e);
     if (r->role == ROLE_LEADER) {
         raft_leader_tick(r);
     } else {
@@ -289,7 +290,7 @@ static bool can_propose(const struct engine *e)
 
 static int read_index(struct engine *e, uint64_t ctx)
 {
-    return raft_read(raft_of(e), ctx);
+    return leader_reads_add(&raft_of(e)->reads, e, ctx);
 }
 
 static void stored(struct engine *e, const struct log_write *write)
@@ -336,7 +337,7 @@ static void status(const struct engine *e, struct consensus_status *status)
 static void flush(struct engine *e)
 {
     struct raft *r = raft_of(e);
-    raft_reads_flush(r);
+    leader_reads_flush(&r->reads, e);
     if (r->role == ROLE_LEADER) {
         raft_replicate_all(r);
     } else {

@@ -18,6 +18,7 @@
 #include "base/assert.h"
 #include "consensus/engine.h"
 #include "consensus/election/failover.h"
+#include "consensus/election/leader_reads.h"
 #include "consensus/reach.h"
 
 enum {
@@ -51,15 +52,6 @@ struct raft_peer {
     uint64_t pulled;      /* where its last pull from this node ended */
     uint64_t commit_sent; /* highest commit index told */
     uint64_t acked_us;    /* when it last answered in this term */
-    uint64_t round;       /* newest heartbeat round it answered */
-};
-
-struct raft_read {
-    uint64_t ctx;
-    uint64_t round;    /* leader: heartbeat round; follower: batch asked for. 0: not yet sent */
-    uint64_t index;    /* leader: commit when the round began */
-    uint64_t asked_us; /* for the time-out */
-    uint32_t from;     /* self, or the follower that forwarded it */
 };
 
 /* Catching up before standing for election (raft_fetch.c). */
@@ -110,15 +102,7 @@ struct raft {
     uint64_t transfer_until_us;
     struct hub_watch hub;
 
-    /* Reads. */
-    struct raft_read *reads;
-    uint32_t reads_count;
-    uint32_t reads_capacity;
-    uint64_t round; /* leader: newest heartbeat round */
-    /* Follower: newest request to the leader. Starts at random: the leader may still hold a request
-     * of this node's earlier life, and answer it to this one. */
-    uint64_t batch;
-    uint64_t reads_sent_us;
+    struct leader_reads reads;
 
     /* Figures. */
     uint64_t elections;
@@ -247,12 +231,7 @@ void raft_on_commit(struct raft *r, const struct message *m);
 void raft_ack_flush(struct raft *r);
 
 /* raft_read.c */
-int raft_read(struct raft *r, uint64_t ctx);
-void raft_reads_flush(struct raft *r);
-void raft_reads_tick(struct raft *r);
-uint64_t raft_reads_deadline(const struct raft *r);
-void raft_reads_requeue(struct raft *r);
-void raft_reads_confirm(struct raft *r);
+extern const struct leader_reads_ops raft_read_ops;
 void raft_on_read_index(struct raft *r, const struct message *m);
 void raft_on_read_index_reply(struct raft *r, const struct message *m);
 

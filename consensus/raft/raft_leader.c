@@ -47,7 +47,7 @@ void raft_become_leader(struct raft *r)
     for (uint32_t i = 0; i < raft_members(r); i++) {
         raft_peer_reset(r, i);
     }
-    raft_reads_requeue(r);
+    leader_reads_restart(&r->reads, &r->base);
     engine_trace(&r->base, (struct trace_event){.kind = TRACE_BECAME_LEADER,
                                                 .epoch = r->term,
                                                 .index = log_last(log)});
@@ -94,7 +94,7 @@ void raft_heartbeat_all(struct raft *r)
         struct message *m = raft_message(r, MSG_RAFT_HEARTBEAT, raft_id(r, i));
         m->pos = commit;
         m->commit = commit.index;
-        m->ctx = r->round;
+        m->ctx = r->reads.round;
         engine_send_now(&r->base, m);
     }
     r->heartbeat_at_us = r->base.now_us + r->base.options.heartbeat_us;
@@ -111,10 +111,9 @@ void raft_on_heartbeat_reply(struct raft *r, const struct message *m)
         flow_suspect(&r->base.flows[rank]); /* it missed heartbeats, so probably appends too */
     }
     peer->acked_us = r->base.now_us;
-    peer->round = u64_max(peer->round, u64_min(m->ctx, r->round));
     raft_peer_acked(r, rank, m->last);
     raft_peer_at(r, rank, m->pos);
-    raft_reads_confirm(r);
+    leader_reads_on_echo(&r->reads, &r->base, m);
 }
 
 /* Members that answered this leader within an election time-out, itself included. */

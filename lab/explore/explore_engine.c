@@ -207,13 +207,24 @@ static void base_words(const struct engine *e, struct ex_words *w)
     ex_words_raw(w, e->heard_us, e->options.members.count * sizeof e->heard_us[0]);
 }
 
+/* Takes the words out of a copy of the reads, and leaves that copy blank. */
+static void reads_words(const struct engine *e, struct leader_reads *copy, struct ex_words *w)
+{
+    const uint64_t fixed[] = {copy->round, copy->request, copy->count, copy->resend_us};
+    ex_words_raw(w, fixed, sizeof fixed);
+    ex_words_raw(w, copy->echoed, e->options.members.count * sizeof copy->echoed[0]);
+    for (uint32_t k = 0; k < copy->count; k++) {
+        ex_words_raw(w, &copy->pending[k], sizeof copy->pending[k]);
+    }
+    *copy = (struct leader_reads){0};
+}
+
 static void raft_words(struct engine *e, struct ex_words *w)
 {
     const struct raft *r = raft_of(e);
     uint32_t members = raft_members(r);
     struct raft copy = *r;
-    copy.reads = NULL;
-    copy.reads_capacity = 0;
+    reads_words(e, &copy.reads, w);
     copy.elections = 0;
     copy.leader_changes = 0;
     copy.proposals_dropped = 0;
@@ -222,9 +233,6 @@ static void raft_words(struct engine *e, struct ex_words *w)
     size_t rest = offsetof(struct raft, peers) + sizeof copy.peers;
     ex_words_raw(w, bytes + rest, sizeof copy - rest);
     ex_words_raw(w, r->peers, members * sizeof r->peers[0]);
-    for (uint32_t k = 0; k < r->reads_count; k++) {
-        ex_words_raw(w, &r->reads[k], sizeof r->reads[k]);
-    }
 }
 
 static void paxos_words(const struct ex_instance *i, struct ex_words *w)
@@ -280,8 +288,7 @@ static void multipaxos_words(const struct ex_instance *i, struct ex_words *w)
     copy.candidate.found = NULL;
     copy.candidate.found_capacity = 0;
     copy.lead.ring = NULL;
-    copy.reads.at = NULL;
-    copy.reads.capacity = 0;
+    reads_words(&mp->e, &copy.reads, w);
     copy.elections = 0;
     copy.leader_changes = 0;
     copy.dropped = 0;
@@ -302,11 +309,6 @@ static void multipaxos_words(const struct ex_instance *i, struct ex_words *w)
         ex_word(w, mp->lead.ring[k].acks);
         ex_word(w, mp->lead.ring[k].bytes);
         ex_word(w, mp->lead.ring[k].chosen);
-    }
-    for (uint32_t k = 0; k < mp->reads.count; k++) {
-        const struct mp_read *r = &mp->reads.at[k]; /* not whole: its padding is anything */
-        const uint64_t read[] = {r->ctx, r->node, r->round, r->index, r->asked_us};
-        ex_words_raw(w, read, sizeof read);
     }
 }
 
