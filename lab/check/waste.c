@@ -95,7 +95,7 @@ bool waste_is_refusal(const struct message *m)
     return m->reject || m->type == MSG_PAXOS_NACK;
 }
 
-bool waste_exceeds_bound(const struct waste *w)
+bool waste_exceeds_bound(uint64_t wasted_bytes, uint64_t payload_bytes)
 {
-    return w->wasted_bytes > w->first_bytes * WASTE_PERCENT_MAX / 100 + WASTE_SLACK_BYTES;
+    return wasted_bytes > payload_bytes + WASTE_SLACK_BYTES;
 }

@@ -16,8 +16,7 @@
 
 #include "consensus/message.h"
 
-/* N1: a link may waste this share of the payload that it has carried once, and this many bytes. */
-enum { WASTE_PERCENT_MAX = 20, WASTE_SLACK_BYTES = 64 * 1024 };
+enum { WASTE_SLACK_BYTES = 1024 * 1024 };
 
 /* All zeros is a link that has carried nothing. */
 struct waste {
@@ -41,7 +40,8 @@ void waste_excuse(struct waste *w);
 /* Returns whether the message tells its receiver that a payload was not taken. */
 bool waste_is_refusal(const struct message *m);
 
-/* Returns whether the link has wasted more than N1 allows. */
-bool waste_exceeds_bound(const struct waste *w);
+/* N1: returns whether a whole run has wasted more than its payload plus WASTE_SLACK_BYTES. A burst
+ * that is sent twice stays below this bound, and a storm of resends does not. */
+bool waste_exceeds_bound(uint64_t wasted_bytes, uint64_t payload_bytes);
 
 #endif

@@ -104,8 +104,10 @@ static const struct {
     {"virtual time", TOTAL_VIRTUAL_US, 0, 1, UNIT_TIME},
     {"times faster than real, on one core", TOTAL_VIRTUAL_US, TOTAL_CPU_US, 1, UNIT_NUMBER},
     {"events a second, on one core", TOTAL_COUNTS + COUNT_EVENTS, TOTAL_CPU_US, 1e6, UNIT_NUMBER},
-    {"longest time without an answered write", TOTAL_GAP_US, 0, 1, UNIT_TIME},
+    {"longest time with a quorum but no write", TOTAL_GAP_US, 0, 1, UNIT_TIME},
     {"longest end", TOTAL_SETTLE_US, 0, 1, UNIT_TIME},
+    {"bytes wasted per million of payload", TOTAL_COUNTS + COUNT_WASTED,
+     TOTAL_COUNTS + COUNT_PAYLOAD, 1e6, UNIT_NUMBER},
     {"hash of all traces", TOTAL_HASH, 0, 1, UNIT_HASH},
 };
 

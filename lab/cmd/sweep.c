@@ -56,7 +56,7 @@ static void add_result(struct sweep *s, const struct sweep_slot *slot)
     t[TOTAL_RED] += r->red;
     t[TOTAL_VIRTUAL_US] += r->virtual_us;
     t[TOTAL_CPU_US] += slot->cpu_us;
-    t[TOTAL_GAP_US] = u64_max(t[TOTAL_GAP_US], r->gap_us);
+    t[TOTAL_GAP_US] = u64_max(t[TOTAL_GAP_US], r->stall_us);
     t[TOTAL_SETTLE_US] = u64_max(t[TOTAL_SETTLE_US], r->settle_us);
     t[TOTAL_HASH] += hash64_mix(sweep_seed(s, slot->job), r->trace_hash);
     for (uint32_t i = 0; i < RUN_COUNTS; i++) {

@@ -42,7 +42,7 @@ enum sweep_total {
     TOTAL_RED,
     TOTAL_VIRTUAL_US,
     TOTAL_CPU_US,
-    TOTAL_GAP_US,    /* longest */
+    TOTAL_GAP_US,    /* the longest run_result.stall_us */
     TOTAL_SETTLE_US, /* longest */
     TOTAL_HASH,      /* of all seeds and their trace hashes */
     TOTAL_COUNTS,

@@ -108,6 +108,7 @@ void run_turn(struct run *r)
             r->length_us = u64_min(r->length_us, now);
             r->deadline_us = r->length_us;
         }
+        run_stall_update(r);
     }
     restart_nodes(r, now);
     run_operators_turn(r, now);
@@ -255,6 +256,7 @@ void run_node_down(struct run *r, uint32_t node)
     r->nodes[node].up = false;
     r->nodes[node].known = false;
     run_outages_update(r);
+    run_stall_update(r);
     trigger_down(&r->trigger, node, run_now(r));
     run_wake(r, trigger_due(&r->trigger));
 }

@@ -236,6 +236,7 @@ static void answered_write(struct run *r)
     if (now > before_us && now <= r->length_us) {
         r->result->gap_us = u64_max(r->result->gap_us, now - before_us);
     }
+    run_stall_end(r);
     r->write_us = now;
     trigger_write(&r->trigger, now);
     run_wake(r, trigger_due(&r->trigger));

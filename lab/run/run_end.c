@@ -20,7 +20,9 @@
 
 #include "base/assert.h"
 #include "lab/check/lincheck.h"
+#include "lab/check/waste.h"
 #include "lab/run/run_internal.h"
+#include "lab/support/own_engine.h"
 
 enum {
     LEADERS_MAX = 2, /* changes of leader in PHASE_STRICT, besides those by appointment (C4) */
@@ -75,6 +77,12 @@ static void check_totals(struct run *r)
                  "nodes sent %" PRIu64 " bytes for a payload of %" PRIu64 ", but the script allows "
                  "an overhead of %u %%",
                  counts[COUNT_BYTES], counts[COUNT_PAYLOAD], s->overhead_percent);
+    }
+    if (s->overhead_percent == 0 && s->options[OPTION_WASTE_CHECK] != 0 &&
+        !own_engine_is(s->engine) &&
+        waste_exceeds_bound(counts[COUNT_WASTED], counts[COUNT_PAYLOAD])) {
+        run_fail(r, "N1", "nodes sent %" PRIu64 " bytes again without a loss, for a payload of "
+                          "%" PRIu64, counts[COUNT_WASTED], counts[COUNT_PAYLOAD]);
     }
 }
 

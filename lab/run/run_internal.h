@@ -29,6 +29,7 @@
 #include "lab/run/run_effect.h"
 #include "lab/run/run_keys.h"
 #include "lab/run/run_outage.h"
+#include "lab/run/run_stall.h"
 #include "lab/scenario/trigger.h"
 
 struct Api__KeyValue;
@@ -266,6 +267,7 @@ struct run {
     struct run_stream streams[SCENARIO_STREAMS_MAX];
     struct run_holder holders[SCENARIO_HOLDERS_MAX];
     struct run_outages outages;
+    struct run_stall stall;
     struct run_user users[SCENARIO_USERS_MAX];
     struct rights rights;
     int64_t ppm[SCENARIO_NODES_MAX + 1]; /* by node: the drift of its clock */

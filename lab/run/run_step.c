@@ -194,6 +194,7 @@ static bool fault(struct run *r, const struct scenario_step *step, uint32_t node
     } else {
         note(r, node, step, effect.counter);
     }
+    run_stall_fault(r, node, step);
     r->nodes[node].reasons |= faults[step->kind].reason;
     r->steps.disk_errors += faults[step->kind].reason == REASON_DISK_FAILS ? 1 : 0;
     if (step->kind == STEP_CLOCK_JUMP || step->kind == STEP_CLOCK_DRIFT) {

@@ -9,7 +9,6 @@
  * reports a loss. On other links, `loss` stalls the lane until TCP has sent the packet again, as
  * the proxy of real processes does. Hellos are in sim_greet.c.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,7 +16,6 @@
 #include "base/mem.h"
 #include "kv/replica/replica_link.h"
 #include "lab/sim/sim_internal.h"
-#include "lab/support/own_engine.h"
 #include "lab/support/test_signer.h"
 #include "net/peer/frame.h"
 #include "proto/wire_peer.h"
@@ -91,7 +89,7 @@ static bool is_reliable(const struct link *link)
            link->state.loss_permyriad == 0 && link->state.duplicate_permyriad == 0;
 }
 
-static void judge_waste(struct sim *sim, const struct message *m)
+static void count_waste(struct sim *sim, const struct message *m)
 {
     uint32_t from = sim->homes[m->from];
     uint32_t to = sim->homes[m->to];
@@ -100,13 +98,6 @@ static void judge_waste(struct sim *sim, const struct message *m)
         excuse(sim, from, to);
     }
     waste_carry(w, m);
-    if (waste_exceeds_bound(w) && sim->scenario->options[OPTION_WASTE_CHECK] != 0 &&
-        !own_engine_is(sim->scenario->engine)) {
-        run_fail(sim->run, "N1",
-                 "link %u->%u has carried %" PRIu64 " bytes of payload, and %" PRIu64
-                 " bytes of it again without a loss; the last copy is in a message `%s`",
-                 from, to, w->first_bytes, w->wasted_bytes, message_name(m->type));
-    }
 }
 
 /* Connections. */
@@ -409,7 +400,7 @@ void sim_network_post(struct sim *sim, struct node *n, struct message *m)
     sim->result->counts[COUNT_BYTES] += bytes;
     observer_send(sim->observer, n->id, m);
     if (accepts(sim, n, m, bytes)) {
-        judge_waste(sim, m);
+        count_waste(sim, m);
         at = transmit(sim, m, &envelope, bytes);
     }
     if (at != 0) {

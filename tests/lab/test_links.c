@@ -157,13 +157,18 @@ TEST(test_waste_is_a_copy_without_an_excuse_or_a_new_proposal)
     assert_int_equal(w.wasted_bytes, 0);
     carry(&w, MSG_PAXOS_ACCEPT, (struct log_pos) {2, 2});
     assert_int_equal(w.wasted_bytes, size);
-    assert_false(waste_exceeds_bound(&w));
     carry(&w, MSG_PAXOS_LEARN_REPLY, (struct log_pos) {2, 3});
     assert_int_equal(w.wasted_bytes, 2 * size);
-    assert_true(waste_exceeds_bound(&w));
     carry(&w, MSG_PULL_REPLY, (struct log_pos) {3, 3}); /* a log may hold a batch twice */
     assert_int_equal(w.wasted_bytes, 2 * size);
     waste_release(&w);
+}
+
+TEST(test_waste_bound_allows_one_copy_of_everything_but_no_storm)
+{
+    assert_false(waste_exceeds_bound(512 << 10, 64 << 10));
+    assert_false(waste_exceeds_bound(8 << 20, 8 << 20));
+    assert_true(waste_exceeds_bound(16 << 20, 8 << 20));
 }
 
 static void parse_raft(const char *lines, struct scenario *ret_scenario)

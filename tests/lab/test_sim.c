@@ -288,6 +288,24 @@ TEST(test_sim_isolated_leader_rejoins_as_the_node_it_was)
     assert_true(all.result.gap_us >= 2000000);
 }
 
+TEST(test_sim_stall_leaves_out_the_time_without_a_quorum)
+{
+    static const char *const outages[] = {
+        "at 2s isolate all for 3s\n",     "at 2s power-loss all for 3s\n",
+        "at 2s pause 1 2 for 3s\n",       "at 2s clog all->all for 3s\n",
+        "at 2s disk all hang for 3s\n",
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(outages); i++) {
+        struct watched w = {.kind = TRACE_BECAME_LEADER};
+        run_watched(outages[i], &w);
+        assert_in_range(w.result.gap_us, 2900000, 5000000);
+        assert_in_range(w.result.stall_us, 1, 2000000);
+    }
+    struct watched failover = {.kind = TRACE_BECAME_LEADER};
+    run_watched("at 3s power-loss leader\n", &failover);
+    assert_int_equal(failover.result.stall_us, failover.result.gap_us);
+}
+
 /* A message takes its bytes' time of a link, and those behind it wait. */
 TEST(test_sim_links_have_a_bandwidth)
 {
