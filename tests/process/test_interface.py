@@ -1,6 +1,6 @@
 """The present build has everything that a release has offered (docs/guide/upgrades.md).
 
-tests/releases/VERSION/interface.txt lists what that release had. Never take a line out: if a test
+tests/releases/interface.txt lists what each release added. Never take a line out: if a test
 here fails, bring the item back.
 """
 
@@ -13,17 +13,15 @@ import interface
 from synod_cluster import OK, ROOT, SYNOD, Cluster, Timeout, synod, wait_for
 
 BUILD = interface.Build(ROOT, os.path.dirname(SYNOD))
-RELEASES = {
-    path.parent.name: path.read_text().splitlines() for path in Path(ROOT).glob("tests/releases/*/interface.txt")
-}
+RELEASES = interface.recorded()
 
 
 def released(kind, releases=RELEASES):
     return {line.split(" ", 1)[1] for release in releases for line in RELEASES[release] if line.startswith(f"{kind} ")}
 
 
-def assert_none_missing(kind, present, releases=RELEASES):
-    expected = released(kind, releases)
+def assert_none_missing(kind, present):
+    expected = released(kind)
     assert expected, f"no release lists a {kind}"
     missing = sorted(expected - present)
     assert not missing, "released, but gone:" + "".join(f"\n    {kind} {item[:200]}" for item in missing)
@@ -42,8 +40,9 @@ def test_environment_variables():
 
 
 def test_settings():
-    for release in RELEASES:  # a file can give each setting only one value
-        assert_none_missing("setting", interface.settings(BUILD, released("setting", [release])), [release])
+    # A file can give each setting only one value, so each release gets its own file.
+    accepted = [interface.settings(BUILD, released("setting", [release])) for release in RELEASES]
+    assert_none_missing("setting", set().union(*accepted))
 
 
 def test_json_fields():
@@ -88,9 +87,7 @@ def test_make_targets():
 
 def test_each_release_that_upgrades_start_from_has_its_list():
     for version in interface.upgrade_sources():
-        assert version in RELEASES, (
-            f"record it with: tests/releases/interface.py CHECKOUT > tests/releases/{version}/interface.txt"
-        )
+        assert version in RELEASES, "run: tests/releases/interface.py CHECKOUT >> tests/releases/interface.txt"
 
 
 def test_example_file_of_an_engine_keeps_its_name_engine_and_addresses():

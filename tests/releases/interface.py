@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Finds out what a built checkout of Synod offers to its users' scripts and programs.
 
-    tests/releases/interface.py CHECKOUT > tests/releases/VERSION/interface.txt
+    tests/releases/interface.py CHECKOUT >> tests/releases/interface.txt
 
-Each line of the output is a kind, followed by one item of that kind. test_interface.py checks that
-the present build still has every item of every release.
+The output names the release, and then lists the items that no earlier release had. Each line is a
+kind, followed by one item of that kind. test_interface.py checks that the present build still has
+every item in the file.
 
 Most kinds are listed by asking the programs. For settings, routes and fault scripts, the checkout
 only supplies candidates, and an item counts if the programs accept it.
@@ -49,6 +50,12 @@ def upgrade_sources():
     """Returns the commit of each version in tests/upgrade-from."""
     lines = (Path(__file__).resolve().parents[1] / "upgrade-from").read_text().splitlines()
     return dict(line.split() for line in lines if not line.startswith("#"))
+
+
+def recorded() -> dict[str, list[str]]:
+    """Returns the lines that each release has added to interface.txt."""
+    sections = re.split(r"^release ", Path(__file__).with_suffix(".txt").read_text(), flags=re.M)[1:]
+    return {version: lines for version, *lines in map(str.splitlines, sections)}
 
 
 class Build:
@@ -356,11 +363,17 @@ def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     build = Build(sys.argv[1])
+    version = build.run("synod", "--version").stdout.split()[1]
+    if version in recorded():
+        sys.exit(f"interface.txt already has release {version}")
     found = {kind: lister(build) for kind, lister in LISTED.items()}
     found |= {kind: accepted(build, candidates(build)) for kind, (candidates, accepted) in ACCEPTED.items()}
+    known = {line for lines in recorded().values() for line in lines}
+    print("release", version)
     for kind, items in found.items():
         for item in sorted(items):
-            print(kind, item)
+            if f"{kind} {item}" not in known:
+                print(kind, item)
 
 
 if __name__ == "__main__":
