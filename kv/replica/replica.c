@@ -385,6 +385,9 @@ static void timer_fire(struct replica *r, struct timer *t)
     case TIMER_BATCH:
         write_queue_timer(&r->writes, t);
         break;
+    case TIMER_FORWARD:
+        forward_queue_timer(&r->forwards, t);
+        break;
     case TIMER_ROUND:
         read_queue_timer(&r->reads, t);
         break;

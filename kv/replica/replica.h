@@ -11,6 +11,7 @@
  * more, and is proposed here or forwarded to the leader; when the command is applied on *this* node
  * its answer is computed and given. A batch whose value does not appear (lost forward, displaced,
  * leader gone) is proposed or forwarded again with the same names: sessions make that exactly-once.
+ * That stops when all calls of the batch have ended (write_queue.h).
  * A call whose deadline passes is answered ERR_TIMEOUT, outcome unknown, and so is that of
  * ERR_SESSION_EXPIRED; ERR_TOO_MANY_REQUESTS and
  * ERR_NO_LEADER are given before anything was sent and mean "certainly not applied" (K3).
@@ -203,6 +204,7 @@ struct replica_write_args {
     uint64_t sequence;    /* with session: the client's number for this command */
     struct caller caller;
     struct replica_admission admission;
+    bool persistent; /* a cleanup by the node: once sent, it is sent again even if its call ends */
 };
 MUST_USE int replica_write(struct replica *r, const struct replica_write_args *args);
 

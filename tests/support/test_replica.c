@@ -68,6 +68,17 @@ static int engine_propose(struct engine *e, struct value *value)
     return OK;
 }
 
+static bool engine_withdraw(struct engine *e, const struct value *value)
+{
+    for (uint32_t i = node.engine.chosen; !e->ops->leader && i < node.engine.proposed_count; i++) {
+        if (node.engine.proposed[i] == value) {
+            node.engine.withdrawn++;
+            return true;
+        }
+    }
+    return false;
+}
+
 static int engine_read(struct engine *e, uint64_t ctx)
 {
     (void) e;
@@ -93,7 +104,7 @@ static void engine_status(const struct engine *e, struct consensus_status *statu
         status->leader = leader;
     } else {
         status->role = ROLE_PROPOSER;
-        status->proposer = leader != 0 ? leader : status->proposer;
+        status->proposer = leader != 0 || node.engine.cut_off ? leader : status->proposer;
     }
     status->epoch = node.engine.epoch;
     status->heard = 7;
@@ -106,7 +117,7 @@ static void engine_status(const struct engine *e, struct consensus_status *statu
         .start = engine_start, .destroy = engine_destroy, .tick = engine_tick,                     \
         .step = engine_step, .propose = engine_propose, .can_propose = engine_can_propose,         \
         .read = engine_read, .settle = engine_tick, .transfer = engine_transfer,                   \
-        .status = engine_status,                                                                   \
+        .status = engine_status, .withdraw = engine_withdraw,                                      \
     }
 
 const struct engine_ops scripted_leader_ops = SCRIPTED_ENGINE("scripted", ENGINE_RAFT, true);

@@ -27,12 +27,14 @@ enum { NODE_SELF = 1, NODE_INCARNATION = 3, NODE_MAX = 512 };
 struct scripted_engine {
     struct engine engine;
     bool full; /* takes no value */
+    bool cut_off; /* leaderless: it names no proposer unless `leader` is set, but takes values */
     uint32_t leader;
     uint64_t epoch;
     int read_err;                     /* of read */
     struct value *proposed[NODE_MAX]; /* a reference each */
     uint32_t proposed_count;
     uint32_t chosen;          /* of them, by node_choose_next */
+    uint32_t withdrawn;       /* how many of them were withdrawn before they were chosen */
     uint64_t reads[NODE_MAX]; /* ctx asked for */
     uint32_t reads_count;
     uint64_t stepped[NODE_MAX]; /* ctx of messages to this node */

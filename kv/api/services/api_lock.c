@@ -314,6 +314,7 @@ static void waiter_leave(struct api *a, const struct waiter *w, struct bytes key
         .request = blob_bytes(request),
         .caller = caller,
         .admission.reserve = true, /* nobody would try again */
+        .persistent = true,
     };
     ERR_IGNORE(replica_write(api_replica(a), &args)); /* then the key ends with its lease */
     blob_unref(request);

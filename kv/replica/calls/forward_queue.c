@@ -11,18 +11,22 @@ enum { FORWARDS_MAX = 1024 }; /* urgent batches may fill the queue to twice this
 
 struct forward {
     struct list_node node;
+    struct timer timer; /* fires when the batch expires */
     struct value *value;
     uint64_t id; /* the sender's name for the batch */
     uint32_t from;
+    bool proposed;
 };
 
 static void drop(struct forward_queue *q, struct forward *f)
 {
+    uint64_t bytes = f->proposed ? 0 : f->value->bytes.size;
     ASSERT(q->count > 0);
-    ASSERT(q->bytes >= f->value->bytes.size);
+    ASSERT(q->bytes >= bytes);
+    timer_clear(&q->ctx->wheel, &f->timer);
     list_remove(&f->node);
     q->count--;
-    q->bytes -= f->value->bytes.size;
+    q->bytes -= bytes;
     value_unref(f->value);
     free(f);
 }
@@ -31,14 +35,15 @@ void forward_queue_init(struct forward_queue *q)
 {
     list_init(&q->lists[0]);
     list_init(&q->lists[1]);
+    list_init(&q->proposed);
 }
 
 void forward_queue_release(struct forward_queue *q)
 {
-    for (uint32_t i = 0; i < ARRAY_SIZE(q->lists); i++) {
-        LIST_FOR_EACH_SAFE(&q->lists[i], node, after) {
-            drop(q, list_entry(node, struct forward, node));
-        }
+    list_splice_back(&q->proposed, &q->lists[0]);
+    list_splice_back(&q->proposed, &q->lists[1]);
+    LIST_FOR_EACH_SAFE(&q->proposed, node, after) {
+        drop(q, list_entry(node, struct forward, node));
     }
 }
 
@@ -92,7 +97,7 @@ void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
     /* One batch always fits, because its sender may have a higher limit and would retry forever. */
     bool urgent = m->commit != 0 && value->bytes.size <= URGENT_BYTES_MAX;
     bool full =
-        !urgent && q->count > 0 && q->bytes + value->bytes.size > q->ctx->options.call_bytes_max;
+        !urgent && q->bytes > 0 && q->bytes + value->bytes.size > q->ctx->options.call_bytes_max;
     if (!leading(q->ctx) || q->count >= (urgent ? 2 : 1) * FORWARDS_MAX || full) {
         reject(q, m->from, m->ctx);
         return;
@@ -101,6 +106,9 @@ void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
     f->value = value_ref(value);
     f->id = m->ctx;
     f->from = m->from;
+    f->timer.kind = TIMER_FORWARD;
+    timer_set(&q->ctx->wheel, &f->timer,
+              q->ctx->now_us + FORWARD_TIMEOUTS * q->ctx->options.consensus.election_us);
     list_push_back(&q->lists[urgent], &f->node);
     q->count++;
     q->bytes += value->bytes.size;
@@ -119,7 +127,36 @@ bool forward_queue_propose(struct forward_queue *q, bool urgent)
     } else if (context_overloaded(ctx) || !consensus_can_propose(ctx->consensus) ||
                consensus_propose(ctx->consensus, f->value) != OK) {
         return false;
+    } else if (!engine_has_leader(ctx->engine)) {
+        f->proposed = true;
+        q->bytes -= f->value->bytes.size;
+        list_remove(&f->node);
+        list_push_back(&q->proposed, &f->node);
+        return true;
     }
     drop(q, f);
     return true;
+}
+
+void forward_queue_timer(struct forward_queue *q, struct timer *timer)
+{
+    struct forward *f = container_of(timer, struct forward, timer);
+    if (f->proposed) {
+        /* N1: the value may yet be chosen, so it is left to the origin's probe to find a loss. */
+        (void) consensus_withdraw(q->ctx->consensus, f->value);
+    } else {
+        reject(q, f->from, f->id);
+    }
+    drop(q, f);
+}
+
+void forward_queue_applying(struct forward_queue *q, const struct value *value)
+{
+    LIST_FOR_EACH(&q->proposed, node) {
+        struct forward *f = list_entry(node, struct forward, node);
+        if (value_same(f->value, value)) {
+            drop(q, f);
+            return;
+        }
+    }
 }

@@ -4,6 +4,11 @@
  *
  * A batch is never forwarded a second time: a node that does not lead rejects it, and names the
  * leader. The write queue decides when this queue gets its turn.
+ *
+ * Only its origin knows whether anybody still waits for a batch. So a batch expires here after
+ * FORWARD_TIMEOUTS election timeouts, and the origin sends it again if it is still wanted. A
+ * leaderless engine would keep a value until it is chosen, so this queue remembers what it has
+ * given to such an engine, and withdraws it when it expires.
  */
 #ifndef SYNOD_KV_REPLICA_CALLS_FORWARD_QUEUE_H
 #define SYNOD_KV_REPLICA_CALLS_FORWARD_QUEUE_H
@@ -11,6 +16,7 @@
 #include "kv/replica/core/mailbox.h"
 
 enum { URGENT_BYTES_MAX = 64 * 1024 }; /* a larger urgent batch waits like any other */
+enum { FORWARD_TIMEOUTS = 8 };
 
 struct forward_queue {
     struct context *ctx;
@@ -18,8 +24,9 @@ struct forward_queue {
     struct mailbox *mailbox;
 
     struct list lists[2]; /* indexed by whether the batch is urgent */
-    uint32_t count;       /* in both lists */
-    uint64_t bytes;
+    struct list proposed; /* batches that a leaderless engine took, and that are not applied yet */
+    uint32_t count;       /* how many batches the three lists hold */
+    uint64_t bytes;       /* the size of the batches that are not proposed yet */
 };
 
 void forward_queue_init(struct forward_queue *q);
@@ -32,5 +39,10 @@ void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
 /* Proposes or rejects the oldest batch of this urgency. Returns false if there is none, or if the
  * engine takes none now. */
 bool forward_queue_propose(struct forward_queue *q, bool urgent);
+
+/* A timer of the kind TIMER_FORWARD has fired. */
+void forward_queue_timer(struct forward_queue *q, struct timer *timer);
+/* This value is being applied, so it need not be withdrawn. */
+void forward_queue_applying(struct forward_queue *q, const struct value *value);
 
 #endif

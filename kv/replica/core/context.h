@@ -12,7 +12,7 @@
 #include "kv/replica/replica.h"
 
 /* Says which module a timer in the wheel belongs to. */
-enum timer_kind { TIMER_CALL = 1, TIMER_BATCH = 2, TIMER_ROUND = 3 };
+enum timer_kind { TIMER_CALL = 1, TIMER_BATCH = 2, TIMER_ROUND = 3, TIMER_FORWARD = 4 };
 
 enum transfer_phase {
     TRANSFER_NONE,
