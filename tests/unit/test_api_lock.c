@@ -101,6 +101,20 @@ TEST(test_api_lock_cancelled_during_its_put_leaves_no_key)
     lock(2); /* nor memory, if the node ends */
 }
 
+/* The cleanup has no deadline, so it would keep a write in its batch alive forever. */
+TEST(test_api_lock_clean_up_shares_no_batch_with_a_write)
+{
+    const struct front_call *waiter = lock(2);
+    const uint32_t before = node.engine.proposed_count;
+    node.engine.full = true;
+    cancel(waiter);
+    ask(CLIENT_PUT, API_PUT("a", "v"));
+    node.engine.full = false;
+    front_pass(1);
+    assert_int_equal(queue()->count, 1);
+    assert_int_equal(node.engine.proposed_count, before + 2);
+}
+
 TEST(test_api_lock_late_clean_up_spares_the_retry)
 {
     struct front_call *first = lock(2), *retry = lock(2);

@@ -109,6 +109,8 @@ TEST(test_replica_stop_leaderless_finishes_its_slots)
     replica_stop(node.replica);
     assert_true(replica_needed(node.replica));
     node_choose_next();
+    assert_true(replica_needed(node.replica)); /* the blank for the canceled put has a slot, too */
+    node_choose_next();
     assert_false(replica_needed(node.replica));
 }
 
