@@ -154,8 +154,9 @@
       "maximum size of a response")                                                                \
     N(limits, clients_bytes_max, CONFIG_SIZE, CONFIG_MIB, 1024 * CONFIG_GIB,                       \
       DEFAULT_CLIENTS_BYTES,                                                                       \
-      "memory for partial requests and unread responses of all clients; above it the largest "     \
-      "user's connection is closed")                                                               \
+      "memory for all clients' partial and queued requests and unread responses; clients wait "    \
+      "as it fills, and above it the heaviest loses a connection; large results and unread "       \
+      "events may each take another quarter")                                                      \
     N(limits, headers_bytes_max, CONFIG_SIZE, 1024, CONFIG_MIB, 16 * CONFIG_KIB,                   \
       "maximum size of the headers of one request")                                                \
     N(limits, window_bytes, CONFIG_SIZE, 65535, INT32_MAX, CONFIG_MIB,                             \
