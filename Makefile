@@ -47,6 +47,9 @@ below = $(wildcard $(foreach folder,$1,$(folder)/$2 $(folder)/*/$2 $(folder)/*/*
 # A sub-make, because the packages that deps installs change what pkg-config answers. It uses every
 # core unless -j says otherwise.
 SUBMAKE = +$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
+# A sub-make that shows a count in place of its steps, unless V=1.
+VERBOSE = $(filter-out 0,$(V))
+BRIEF_SUBMAKE = +$(if $(VERBOSE),,scripts/brief) $(SUBMAKE:+%=%) -s
 
 .PHONY: all deps dev cluster cluster-down clean help FORCE
 .DELETE_ON_ERROR:
@@ -69,8 +72,8 @@ dev: deps
 	@grep -qs '^WERROR' local.mk || echo 'WERROR ?= -Werror' >> local.mk
 
 cluster:
-	@$(MAKE) --no-print-directory deps
-	@+$(if $(filter-out 0,$(V)),,scripts/brief) $(SUBMAKE:+%=%) -s $(BIN)/synod $(BIN)/synod-bench
+	@scripts/install-deps --only bash
+	@$(BRIEF_SUBMAKE) $(BIN)/synod $(BIN)/synod-bench
 	@$(BIN)/synod cluster up --dir '$(DIR)' $(if $(DETACH),--detach) $(if $(filter-out 0,$(TLS)),--tls) \
 	  $(if $(NODES),--nodes '$(NODES)') $(if $(STORE),--store '$(STORE)') \
 	  $(if $(ENGINE),--engine '$(ENGINE)') $(if $(BASE_PORT),--base-port '$(BASE_PORT)')
@@ -83,17 +86,17 @@ clean:
 
 help:
 	@echo 'make                    build the programs: $(notdir $(PROGRAMS))'
-	@echo 'make deps               install the packages that are missing'
+	@echo 'make deps               install the missing packages for building and testing'
 	@echo 'make dev                install them too, and treat warnings as errors in this checkout'
 	@echo 'make check              build everything, including the tests, and compile each header alone'
-	@echo 'make test               install the dependencies, build, and run the tests'
+	@echo 'make test               build and run the quick tests; V=1 shows each step and test'
 	@echo 'make test T=NAME        build and run only the tests whose path contains NAME'
 	@echo 'make test-new-libraries run the network and API unit tests with the newest nghttp2 and libuv'
 	@echo 'make release-check      run what CI leaves out: all mutants, ThreadSanitizer, all long tests, portability, fuzzers, and SEEDS=1000 fresh seeds'
 	@echo 'make test-unit          run the C tests in tests/unit, tests/contract and tests/paper'
 	@echo 'make test-clients       test with etcdctl, client libraries and Kubernetes; lists missing tools'
 	@echo 'make test-pages         test the browser pages at 1400 and 390 pixels; installs Chromium'
-	@echo 'make test-long          run both of these, and the other tests that are too slow for make test'
+	@echo 'make test-long          run both of these, and all other tests that make test leaves out'
 	@echo 'make screenshots        save screenshots of all pages, or of SCENES="live compare", in build/screenshots'
 	@echo 'make asan-test          run the C, simulator, process and fuzz tests under ASan and UBSan'
 	@echo 'make tsan-test          run the multithreaded tests under ThreadSanitizer'

@@ -48,7 +48,7 @@ $(OUT)/commit: FORCE
 TRIALS ?= $(if $(ON_PROCESSES),1,$(if $(ALL),6,30))
 ON_PROCESSES = $(filter-out 0,$(REAL))
 compare:
-	@$(MAKE) --no-print-directory deps
+	@scripts/install-deps $(if $(ON_PROCESSES),,--only Chart.js)
 	@$(SUBMAKE) all
 	@$(BIN)/synod-sim compare $(if $(ALL),,--situations) --trials $(TRIALS) --output $(BIN)/compare \
 	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real)

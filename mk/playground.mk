@@ -23,14 +23,14 @@ WASM_MUTANTS := $(sort $(LESSON_MUTANTS) raft_vote_before_write)
 
 # The engines in a page for the browser.
 playground:
-	@scripts/install-deps $(WASM_PACKAGES)
+	@scripts/install-deps --only bash,patch $(WASM_PACKAGES)
 	@$(SUBMAKE) $(BIN)/synod-sim wasm
 	@$(BIN)/synod-sim play --modules $(WASM)/modules.js --output build/playground.html
 
 wasm: $(WASM)/modules.js
 
 # The simulator must find each broken rule.
-mutants:
+mutants: test-deps
 	@scripts/mutants
 
 $(GEN)/play/rules.json: scripts/check-rules lab/play/rules.txt $(wildcard consensus/*.c consensus/*/*.c)

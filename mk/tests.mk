@@ -2,7 +2,7 @@
 
 .PHONY: check test test-unit test-clients test-pages test-long asan-test tsan-test fuzz soak \
         contract benches browser screenshots lint portability portability-deps archives \
-        test-new-libraries release-check fresh-seeds
+        test-new-libraries test-deps release-check fresh-seeds
 
 # What tests share: every .c below tests/ that is neither a test, a fuzz target nor a
 # benchmark; all of tests/support, whatever its name.
@@ -62,19 +62,21 @@ run_by = $(sort $(patsubst %.c,$(OUT)/%,$(filter tests/%.c,$1)) $(if $(filter la
 # Only the command line chooses tests, because a stray T in the environment would hide the others.
 CHOSEN := $(if $(filter command line,$(origin T)),$(foreach word,$(T),$(call quoted,$(word))))
 
-test:
+# Listing the tests needs bash, so the packages must be there before make expands the recipe.
+test-deps:
+	@scripts/install-deps $(if $(CHOSEN),,--only test)
+
+test: test-deps
 ifeq ($(CHOSEN),)
-	@echo 'make test: about 6 minutes on two cores, and 3 more for the first build'
-	@$(MAKE) --no-print-directory deps
-	@$(SUBMAKE) check
+	@$(BRIEF_SUBMAKE) $(call run_by,$(shell scripts/run-tests --list --only quick))
+	@scripts/run-tests --build $(BUILD) --only quick $(if $(VERBOSE),,--brief)
 else
-	@$(MAKE) --no-print-directory deps
 	@$(SUBMAKE) -s $(OUT)/flags $(call run_by,$(shell scripts/run-tests --list $(CHOSEN)))
-endif
 	@scripts/run-tests --build $(BUILD) $(CHOSEN)
+endif
 
 NETWORK_TESTS = $(shell grep -lE '"(net/|kv/(api|client|server)/|tests/support/test_(api|grpc|transport))|<uv\.h' tests/unit/test_*.c)
-test-new-libraries:
+test-new-libraries: test-deps
 	@$(SUBMAKE) -s $(BIN)/synod $(call run_by,$(NETWORK_TESTS))
 	@SYNOD=$(BIN)/synod scripts/with-new-libraries scripts/run-tests --build $(BUILD) $(NETWORK_TESTS)
 
@@ -94,6 +96,7 @@ fresh-seeds:
 	$(BIN)/synod-sim sweep --from $(shell date +%s)000 --seeds $(or $(SEEDS),1000) --no-reach
 
 test-unit:
+	@scripts/install-deps --only cmocka,bash,timeout,xargs,flock
 	@$(SUBMAKE) $(filter $(foreach f,unit contract paper,$(OUT)/tests/$f/%),$(TESTS))
 	@scripts/run-tests --build $(BUILD) --only unit
 
@@ -116,13 +119,14 @@ browser:
 	@$(SUBMAKE) all
 	@$(SUBMAKE) playground
 
-# One run, so that what computes fills the time in which the rest waits.
+# Everything that `make test` leaves out. The long kinds share a round, so that tests that compute fill
+# the time in which others wait.
 test-long: browser
 	@scripts/install-deps bubblewrap
 	@$(SUBMAKE) check
-	@scripts/run-tests --build $(BUILD) --only clients,long,pages
+	@scripts/run-tests --build $(BUILD) --only rest --only clients,long,pages
 
-asan-test:
+asan-test: deps
 	@$(SUBMAKE) BUILD=asan check
 	@scripts/run-tests --build asan --only c,sim,process,fuzz
 
@@ -131,14 +135,13 @@ THREADED_C := contract/test_store_contract contract/test_logstore_contract unit/
               unit/test_store_values unit/test_snapshot_sink unit/test_transport
 THREADED_PROCESS := backup dead_disk heal large maintenance names rebuild scrub service snapshot \
                     stop tls users value_files
-tsan-test:
+tsan-test: deps
 	@$(SUBMAKE) BUILD=tsan all $(THREADED_C:%=build/tsan/tests/%)
 	@scripts/run-tests --build tsan $(THREADED_C:%=%.c) $(THREADED_PROCESS:%=process/test_%.py)
 
 # The compilers of conda-forge bring an old C library of their own, and look for no other headers.
 SYSTEM_HEADERS = --sysroot=/ -idirafter /usr/include/$(shell $(CC) -print-multiarch)
-lint:
-	@$(MAKE) --no-print-directory deps
+lint: test-deps
 	@$(SUBMAKE) -s $(GEN_H)
 	@scripts/with-tools scripts/lint $(if $(FIX),--fix) $(if $(SINCE),--since $(call quoted,$(SINCE))) \
 	  --cflags="-std=c11 -D_GNU_SOURCE -I. -I$(GEN) $(SYSTEM_HEADERS) $$($(PKG_CONFIG) --cflags $(PACKAGES))"
@@ -150,14 +153,17 @@ portability: portability-deps
 	@scripts/portability
 
 fuzz:
+	@scripts/install-deps --only cmocka,bash,timeout
 	@scripts/fuzz $(or $(SECONDS),20) $(TARGETS)
 
-soak: check
+soak: deps
+	@$(SUBMAKE) check
 	@scripts/run-tests --build $(BUILD) --soak $(or $(SECONDS),600)
 	@SYNOD_SIM=$(BIN)/synod-sim scripts/soak-real $(or $(SECONDS),600)
 
 # Which rule does this engine break? See docs/learn/own-engine.md.
 contract:
+	@scripts/install-deps --only cmocka
 	@$(SUBMAKE) -s $(BIN)/synod-sim $(CONTRACT)
 	@SYNOD_SIM=$(BIN)/synod-sim BUILD_DIR=$(OUT) scripts/contract '$(or $(ENGINE),template)' \
 	  $(if $(CASE),--case '$(CASE)') $(if $(SEEDS),--seeds '$(SEEDS)')

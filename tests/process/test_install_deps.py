@@ -21,7 +21,7 @@ INSTALL = {
 }
 
 
-def install_deps(manager, *, user=0, present=None, offered="1.51.0"):
+def install_deps(manager, *arguments, user=0, present=None, offered="1.51.0"):
     """Runs the script where libuv has the version `present`, and the package manager brings `offered`."""
     with tempfile.TemporaryDirectory() as folder:
         libuv = Path(folder, "libuv")
@@ -43,7 +43,7 @@ def install_deps(manager, *, user=0, present=None, offered="1.51.0"):
         for name in set(TOOLS.split()) - set(scripts):
             Path(folder, name).symlink_to(shutil.which(name))
         done = subprocess.run(
-            [f"{ROOT}/scripts/install-deps"], env={"PATH": folder}, capture_output=True, text=True, check=False
+            [f"{ROOT}/scripts/install-deps", *arguments], env={"PATH": folder}, capture_output=True, text=True, check=False
         )
     return done.returncode, done.stdout + done.stderr
 
@@ -75,6 +75,14 @@ def test_an_old_version_is_refused_before_and_after_installing():
 def test_the_command_for_optional_packages_is_printed_without_root():
     code, output = install_deps("apk", user=1000, present="1.51.0")
     assert code == 0 and " jq" in output.partition("run as root: apk add")[2], output
+
+
+@pytest.mark.parametrize(
+    ("arguments", "more"), [("bash", ""), ("test", ""), ("jq,tmux", " jq tmux"), ("bash lld", " lld")]
+)
+def test_only_installs_what_the_build_needs_and_what_is_named(arguments: str, more: str) -> None:
+    code, output = install_deps("apt-get", "--only", *arguments.split())
+    assert code == 0 and f"deps: missing: libuv1-dev{more}\n" in output, output
 
 
 def check_with(flags):

@@ -1,9 +1,10 @@
 # run-tests: long
-"""`make test T=NAME` builds what the test runs, and no more (CONTRIBUTING.md)."""
+"""`make test` builds only what it runs, and `make test-long` runs the other tests (CONTRIBUTING.md)."""
 
 import os
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -11,6 +12,20 @@ from synod_cluster import ROOT
 
 NODE = "synod synod-bench shim_preload.so"
 PRODUCT = "libkv.a libnet.a libproto.a libconsensus.a libbase.a"
+
+
+def output(*command: str) -> str:
+    return subprocess.check_output(command, cwd=ROOT, env={"PATH": os.environ["PATH"]}, text=True)
+
+
+def plan(folder: Path, *words: str) -> str:
+    """Returns the commands that make would run if nothing were built."""
+    return output("make", "-n", "V=1", *words, *(f"{name}={folder}/{name}" for name in ("OUT", "BIN", "LIB")))
+
+
+def sources_run_by(commands: str) -> set[str]:
+    (command,) = re.findall(r"^scripts/run-tests .*", commands, re.M)
+    return set(output(*command.split(), "--list").split())
 
 
 @pytest.mark.parametrize(
@@ -24,12 +39,18 @@ PRODUCT = "libkv.a libnet.a libproto.a libconsensus.a libbase.a"
     ],
 )
 def test_plan_for_an_empty_build_folder(name, built, tmp_path):
-    command = [
-        "make",
-        "-n",
-        "test",
-        f"T={name}",
-        *(f"{folder}={tmp_path}/{folder}" for folder in ("OUT", "BIN", "LIB")),
-    ]
-    plan = subprocess.check_output(command, cwd=ROOT, env={"PATH": os.environ["PATH"]}, text=True)
-    assert set(re.findall(r"'  (?:LINK +\S*|AR +\S*|CC +tests/support)/(\S+)'", plan)) == set(built.split())
+    commands = plan(tmp_path, "test", f"T={name}")
+    assert set(re.findall(r"'  (?:LINK +\S*|AR +\S*|CC +tests/support)/(\S+)'", commands)) == set(built.split())
+
+
+def test_quick_suite_links_only_what_it_runs(tmp_path: Path) -> None:
+    commands = plan(tmp_path, "test")
+    tests = {Path(source).stem for source in sources_run_by(commands) if re.fullmatch(r"tests/.*\.c", source)}
+    assert set(re.findall(r"'  LINK +\S*/(\S+)'", commands)) == {*tests, *NODE.split(), "synod-sim"}
+
+
+def test_quick_and_long_suites_together_run_every_test(tmp_path: Path) -> None:
+    quick, long = (sources_run_by(plan(tmp_path, target, "SUBMAKE=true")) for target in ("test", "test-long"))
+    patterns = "tests/*/test_*", "tests/fuzz/fuzz_*", "tests/shrunk/*", "lab/faults/*.fault", "scripts/check-*"
+    files = {str(path.relative_to(ROOT)) for pattern in patterns for path in Path(ROOT).glob(pattern)}
+    assert {file for file in files if not file.startswith("tests/support/")} <= quick | long
