@@ -2,7 +2,7 @@
 
 .PHONY: check test test-unit test-clients test-pages test-long asan-test tsan-test fuzz soak \
         contract benches browser screenshots lint portability portability-deps archives \
-        test-new-libraries test-deps release-check fresh-seeds
+        test-new-libraries test-deps release-check fresh-seeds fresh-search
 
 # What tests share: every .c below tests/ that is neither a test, a fuzz target nor a
 # benchmark; all of tests/support, whatever its name.
@@ -45,7 +45,7 @@ RUN_BY_check-core-objects := $(BIN)/synod $(BIN)/synod-sim
 RUN_BY_test_shared_leveldb.py := $(SHARED_TESTS)
 RUN_BY_test_bench_scale.py := $(NODE_PROGRAMS)
 RUN_BY_test_library.py := library
-RUN_NOTHING := $(patsubst %,tests/process/test_%.py,install_deps make_test no_hidden_failure page_colours)
+RUN_NOTHING := $(patsubst %,tests/process/test_%.py,install_deps make_test no_hidden_failure page_colours release_check)
 check: $(RUN_BY_test_lessons.py) $(SHARED_TESTS)
 
 # A process test gets a node with its load and its disk faults. It may also reach the simulator, directly or
@@ -80,20 +80,23 @@ test-new-libraries: test-deps
 	@$(SUBMAKE) -s $(BIN)/synod $(call run_by,$(NETWORK_TESTS))
 	@SYNOD=$(BIN)/synod scripts/with-new-libraries scripts/run-tests --build $(BUILD) $(NETWORK_TESTS)
 
-# What CI has no time for. Every part runs, even after another has failed.
+# What CI has no time for. A pass with other settings, or in a dry run, does not count for a later run.
 release-check: export ALLOWED_SKIPS := tests/allowed-skips
+release-check: export SETTINGS = $(filter-out -j% --jobserver%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
 release-check:
-	@scripts/install-deps strace
-	@unset CI ENGINE; failed=; \
-	for part in mutants tsan-test test-long portability fuzz fresh-seeds; do \
-	  $(MAKE) --no-print-directory $$part || failed="$$failed $$part"; \
-	done; \
-	[ -z "$$failed" ] || { echo "release-check: FAILED:$$failed"; exit 1; }
-	@echo 'release-check: all parts passed'
+	@scripts/install-deps fish strace valgrind zsh
+	@+scripts/release-check mutants asan-test tsan-test test-long portability fuzz fresh-seeds fresh-search
 
+FRESH_SEED ?= $(shell date +%s)000
 fresh-seeds:
 	@$(SUBMAKE) -s $(BIN)/synod-sim
-	$(BIN)/synod-sim sweep --from $(shell date +%s)000 --seeds $(or $(SEEDS),1000) --no-reach
+	$(BIN)/synod-sim sweep --from $(FRESH_SEED) --seeds $(or $(SEEDS),1000) --no-reach
+
+fresh-search:
+	@$(SUBMAKE) -s $(BIN)/synod-sim
+	for engine in paxos multipaxos raft; do \
+	  $(BIN)/synod-sim explore --random --engine $$engine --seconds 60 --seed $(FRESH_SEED) || exit; \
+	done
 
 test-unit:
 	@scripts/install-deps --only cmocka,bash,timeout,xargs,flock

@@ -1,0 +1,54 @@
+"""`make release-check` resumes the parts that have not yet passed on the same code (CONTRIBUTING.md)."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from synod_cluster import ROOT
+
+MAKEFILE = """
+one two:
+\t@echo ran $@; echo $(FRESH_SEED) >>build/seeds; $(DURING_$@)
+"""
+
+
+@pytest.fixture
+def tree(tmp_path: Path) -> Path:
+    subprocess.run(["cp", "--parents", "scripts/release-check", ".gitignore", tmp_path], cwd=ROOT, check=True)
+    (tmp_path / "Makefile").write_text(MAKEFILE)
+    subprocess.run("touch a.c && git init -q && git add .", shell=True, cwd=tmp_path, check=True)
+    return tmp_path
+
+
+def check(tree: Path, **variables: str) -> tuple[int, list[str]]:
+    """Returns the exit code and the parts that ran."""
+    env = {"PATH": os.environ["PATH"], **variables}
+    command = [f"{tree}/scripts/release-check", "one", "two"]
+    done = subprocess.run(command, env=env, capture_output=True, text=True, check=False)
+    return done.returncode, [line.split()[1] for line in done.stdout.splitlines() if line.startswith("ran ")]
+
+
+def test_only_a_failed_part_runs_again_and_it_keeps_its_seed(tree: Path) -> None:
+    assert check(tree, DURING_one="false") == (1, ["one", "two"])
+    assert check(tree) == (0, ["one"])
+    assert check(tree) == (0, [])
+    assert len(set((tree / "build/seeds").read_text().split())) == 1
+
+
+@pytest.mark.parametrize("change", ["echo x >a.c", "rm a.c", "touch new.c", "echo x >local.mk"])
+def test_all_parts_run_again_after_a_change(tree: Path, change: str) -> None:
+    assert check(tree) == (0, ["one", "two"])
+    subprocess.run(change, shell=True, cwd=tree, check=True)
+    assert check(tree) == (0, ["one", "two"])
+
+
+def test_a_pass_with_other_settings_does_not_count(tree: Path) -> None:
+    assert check(tree, SETTINGS="SEEDS=1") == check(tree) == (0, ["one", "two"])
+
+
+def test_a_part_during_which_the_code_changed_does_not_count(tree: Path) -> None:
+    assert check(tree, DURING_two="touch new.c") == (1, ["one", "two"])
+    (tree / "new.c").unlink()
+    assert check(tree) == (0, ["two"])
