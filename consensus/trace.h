@@ -43,7 +43,8 @@
     X(PULLED, "pulled")   /* from, index, last: chosen entries for the engine; epoch = giver's */  \
     X(INSTALL, "install") /* index, epoch: position of a snapshot; its write is asked for */       \
     X(RESTORED, "restored") /* index, hash = state hash: the snapshot is the state now */          \
-    X(MARK, "mark")         /* index = enum mark, note = its name: a rare branch was taken */
+    X(MARK, "mark")         /* index = enum mark, note = its name: a rare branch was taken */      \
+    X(READ_ASKED, "read_asked") /* ctx: the engine is asked for a read index */
 
 enum trace_kind {
 #define X(name, text) TRACE_##name,

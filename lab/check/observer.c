@@ -68,6 +68,7 @@ void observer_free(struct observer *o)
         free(n->marks);
         observer_image_release(&n->handed);
         observer_image_release(&n->synced);
+        map_release(&n->reads);
         map_release(&n->votes);
         map_release(&n->granted);
         free(n);
@@ -136,6 +137,7 @@ struct obs_node *observer_node(struct observer *o, uint32_t node)
         struct obs_node *n = xcalloc(1, sizeof *n);
         n->id = node;
         n->era = o->founders;
+        map_init(&n->reads, OBSERVER_MAP_MAX);
         map_init(&n->votes, OBSERVER_MAP_MAX);
         map_init(&n->granted, OBSERVER_MAP_MAX);
         o->nodes[node] = n;
@@ -176,7 +178,7 @@ void observer_note_commit(struct observer *o, struct obs_node *n, uint64_t index
  * within a turn it may commit what it hands out only at the end. */
 static void check_commit(struct observer *o, struct obs_node *n)
 {
-    if (n->commit_checked >= n->commit || !n->up) {
+    if (n->commit_checked >= n->commit || !n->up || n->in_turn) {
         return;
     }
     for (uint64_t i = n->commit_checked + 1; i <= n->commit; i++) {
@@ -186,6 +188,18 @@ static void check_commit(struct observer *o, struct obs_node *n)
         }
     }
     n->commit_checked = n->commit;
+}
+
+void observer_turn_begins(struct observer *o, uint32_t node)
+{
+    observer_node(o, node)->in_turn = true;
+}
+
+void observer_turn_ends(struct observer *o, uint32_t node)
+{
+    struct obs_node *n = observer_enter(o, node);
+    n->in_turn = false;
+    check_commit(o, n);
 }
 
 /* Nobody says that more is committed than is chosen. */
@@ -260,6 +274,9 @@ void observer_trace(struct observer *o, const struct trace_event *event)
         break;
     case TRACE_RECEIVE:
         on_receive(o, n, event);
+        break;
+    case TRACE_READ_ASKED:
+        observer_read_asked(o, n, event->ctx);
         break;
     case TRACE_SEND:
     case TRACE_DROP:
@@ -430,6 +447,7 @@ void observer_send(struct observer *o, uint32_t node, const struct message *m)
     if (o->failed || !observer_border_send(o, n, m) || !observer_may_send(o, n, m)) {
         return;
     }
+    n->last_send = ++o->sends;
     check_commit(o, n);
     if (check_known(o, n, m->commit, "sends this as committed; the log is chosen up to")) {
         o->era->protocol->send(o, n, m);
@@ -442,11 +460,6 @@ void observer_submit(struct observer *o, uint8_t tag, struct bytes request)
 {
     /* Known already, or full: then nothing is judged any more by it (observer_walk). */
     ERR_IGNORE(map_put(&o->commands, hash64_bytes(tag, request), o));
-}
-
-uint64_t observer_invoked(struct observer *o)
-{
-    return o->committed;
 }
 
 void observer_answered(struct observer *o, uint32_t node, uint64_t floor, uint64_t applied,

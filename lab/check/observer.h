@@ -60,6 +60,12 @@ void observer_handed(struct observer *o, uint32_t node, const struct log_write *
 void observer_synced(struct observer *o, uint32_t node, const struct log_write *w);
 void observer_trimmed(struct observer *o, uint32_t node, struct log_pos pos);
 
+/* The node gets an input / has handed out the writes of all its inputs. In between, it may have
+ * committed entries that no write shows yet. A driver that takes the output after each input need
+ * not call these. */
+void observer_turn_begins(struct observer *o, uint32_t node);
+void observer_turn_ends(struct observer *o, uint32_t node);
+
 /* The node begins to write its state as of this index (C2) / that is durable (R10). */
 void observer_flushing(struct observer *o, uint32_t node, uint64_t index);
 void observer_flushed(struct observer *o, uint32_t node, uint64_t index);
@@ -95,8 +101,13 @@ uint64_t observer_invoked(struct observer *o); /* a floor, to be given back */
 void observer_answered(struct observer *o, uint32_t node, uint64_t floor, uint64_t applied,
                        bool write);
 
-/* A node answers a linearizable read that it got at asked_us: by a read point since then (C5). */
-void observer_read(struct observer *o, uint32_t node, uint64_t asked_us);
+/* A node answers a linearizable read. It must have applied a read index that it got after the call
+ * began, and that covers the call's floor (R9, C5). */
+struct observer_call {
+    uint64_t asked_us;
+    uint64_t floor;
+};
+void observer_read(struct observer *o, uint32_t node, struct observer_call call);
 
 /* An operator gives this change to a node. A change of the members that has an id must be one of
  * these, and do what it says (C6). */

@@ -105,24 +105,6 @@ struct obs_era *observer_era_behind(struct obs_era *era, const struct stop_sign 
 
 /* What a node traces. */
 
-void observer_read_point(struct obs_node *n, const struct trace_event *e)
-{
-    n->read_us = e->time_us;
-    n->heard_us = e->time_us;
-    observer_mark(n, u64_min(e->index, OBSERVER_INDEX_MAX))->read_us = e->time_us;
-}
-
-void observer_void_read_points(struct obs_node *n)
-{
-    n->read_us = 0;
-    for (uint64_t i = 0; i < n->marks_size; i++) {
-        if (i >= n->era->end) {
-            n->marks[i].read_us = 0;
-        }
-        n->read_us = u64_max(n->read_us, n->marks[i].read_us);
-    }
-}
-
 static void on_end(struct observer *o, struct obs_node *n, const struct trace_event *e)
 {
     const struct log_pos where = at(e->index, 0);
@@ -165,7 +147,7 @@ bool observer_border_trace(struct observer *o, struct obs_node *n, const struct 
         n->pulled_epoch = is_raft(o) ? u64_max(n->pulled_epoch, e->epoch) : 0;
         return false;
     case TRACE_READ_READY:
-        observer_read_point(n, e);
+        observer_read_ready(o, n, e);
         return false;
     default:
         return true;
@@ -363,14 +345,4 @@ bool observer_border_send(struct observer *o, const struct obs_node *n, const st
                 m->stamp.number == number_of(n) &&
                     (m->epoch == 0 || epoch_configuration(m->epoch) == number_of(n)),
                 "C3", n, where, "sends for the engine of another configuration", at(0, 0));
-}
-
-/* Clients. */
-
-void observer_read(struct observer *o, uint32_t node, uint64_t asked_us)
-{
-    const struct obs_node *n = observer_enter(o, node);
-    (void) RULE(o, n->read_us >= asked_us, o->founders->next == NULL ? "R9" : "C5", n,
-                at(n->applied, 0), "answered a read without a valid read index",
-                at(0, 0));
 }

@@ -8,6 +8,7 @@
  *     observer_phase1.c    P6-P8: what promises said, and which values they leave free
  *     observer_border.c    R8, C1-C11: from one configuration to the next
  *     observer_members.c   R8, C6, C7, C12: who may come, vote and go
+ *     observer_read.c      R9, C5: read indexes
  *     observer_snapshot.c  R10: a snapshot replaces state and log
  *
  * An *era* is what happened under one configuration. It has places of its own for all slots above
@@ -67,6 +68,7 @@ struct obs_place {
     uint32_t chosen_crc;
     uint16_t ballots; /* paxos: under which a value was proposed or accepted */
     bool chosen;
+    bool known;   /* paxos: some node has learned that it is chosen */
     bool applied; /* state_hash is known */
 };
 
@@ -125,7 +127,9 @@ struct obs_node {
     bool switched;           /* in this life, a write that only switches the state became durable */
     struct log_pos snapshot; /* the last one that it began to install */
     bool appointed;          /* this life began the era, as its first leader */
-    uint64_t read_us;        /* of its newest read point that is not void */
+    struct map reads;        /* ctx -> struct obs_read, in the arena */
+    uint64_t last_send;      /* observer.sends after the last message of its engine */
+    bool in_turn;            /* it has had inputs whose writes it has not handed out yet */
     struct obs_mark *marks;  /* by index */
     uint64_t marks_size;
     bool up;
@@ -152,6 +156,8 @@ struct obs_node {
     bool cut_ok;        /* a cut was traced while it was no leader, and is not yet handed */
     uint64_t cut_from;  /* lowest cut that answers of before it may still be under way */
     uint64_t cut_write;
+    uint64_t campaign;           /* the term of its newest request for votes */
+    struct log_pos campaign_pos; /* the end of its log, according to that request */
     uint64_t pulled_epoch; /* highest term of a node that gave it entries */
 
     /* Paxos. */
@@ -203,6 +209,7 @@ struct observer {
     uint32_t noop_crc;
     struct arena arena;  /* of records and reports */
     uint64_t committed;  /* highest that a node knew to be committed */
+    uint64_t sends;      /* counts the messages of all engines */
     struct map leaders;  /* epoch -> node */
     struct map commands; /* hashes of what clients submitted */
     struct map ballots;  /* ballot -> struct obs_ballot, owned */
@@ -326,10 +333,6 @@ struct obs_era *observer_era_behind(struct obs_era *era, const struct stop_sign 
 bool observer_cuts_above(const struct log_write *w, uint64_t index);
 bool observer_bound(const struct obs_era *era, const struct hard_state *hard);
 
-/* The node has got a read point, from its engine or from a voter. */
-void observer_read_point(struct obs_node *n, const struct trace_event *e);
-/* C5: only read points below the end of the node's era are still good. */
-void observer_void_read_points(struct obs_node *n);
 /* Notes in its record which configuration a stop-sign holds. */
 void observer_stop_sign(struct observer *o, struct obs_record *r, const struct obs_node *n,
                         const struct entry *entry);
@@ -348,6 +351,16 @@ void observer_border_recovered(struct observer *o, struct obs_node *n,
 /* The write of C2, or of a snapshot, is durable: a new engine starts in this era. */
 void observer_cross(struct observer *o, struct obs_node *n, const struct log_write *w,
                     struct obs_era *era);
+
+/* observer_read.c */
+
+/* The node asks its engine for a read index, or gets the engine's answer. */
+void observer_read_asked(struct observer *o, struct obs_node *n, uint64_t ctx);
+void observer_read_ready(struct observer *o, struct obs_node *n, const struct trace_event *e);
+/* The node has got a read point, from its engine or from a voter. */
+void observer_read_point(struct obs_node *n, const struct trace_event *e);
+/* C5: only read points below the end of the node's era are still good. */
+void observer_void_read_points(struct obs_node *n);
 
 /* observer_members.c */
 

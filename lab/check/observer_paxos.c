@@ -143,6 +143,7 @@ static void on_trace(struct observer *o, struct obs_node *n, const struct trace_
         break;
     case TRACE_CHOSEN:
         check_chosen(o, n, e->index, (uint32_t) e->hash);
+        observer_place(o, e->index)->known = true;
         break;
     case TRACE_COMMIT:
         on_commit(o, n, e->index);
@@ -297,8 +298,12 @@ static void chosen_sent(struct observer *o, struct obs_node *n, const struct mes
     }
     bool notice = m->type == MSG_PAXOS_CHOSEN && m->entries_count == 0 && m->pos.index != 0;
     for (uint64_t i = m->pos.index; notice && i <= m->last && !o->failed; i++) {
-        (void) RULE(o, observer_is_chosen(o, i), "P3", n, at(i, m->epoch),
-                    "reports this as chosen, but it is not", at(0, 0));
+        /* The receiver takes whatever it has accepted under this ballot for the chosen value. */
+        uint64_t ballot = observer_place_find(o, i)->chosen_epoch;
+        (void) (RULE(o, observer_is_chosen(o, i), "P3", n, at(i, m->epoch),
+                     "reports this as chosen, but it is not", at(0, 0)) &&
+                RULE(o, m->epoch == 0 || m->epoch >= ballot, "P3", n, at(i, m->epoch),
+                     "reports this as chosen, but it was chosen only under", at(0, ballot)));
     }
 }
 

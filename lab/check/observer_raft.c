@@ -47,6 +47,21 @@ static void check_complete(struct observer *o, const struct obs_node *n)
                 "leads without the entry chosen at", at(i, observer_place_find(o, i)->chosen_by));
 }
 
+/* R4, Raft 5.4.1: the candidate's log is at least as up to date as the voter's. After a truncation
+ * in this turn, the image does not show where the voter's log ends. */
+static void on_vote(struct observer *o, const struct obs_node *n, const struct trace_event *e)
+{
+    const struct obs_node *candidate = observer_node(o, e->to);
+    const struct log_pos theirs = candidate->campaign_pos;
+    const struct log_pos own = {n->handed.last, observer_slot(&n->handed, n->handed.last)->epoch};
+    if (candidate->campaign == e->epoch && !n->cut_ok && own.index > n->handed.trimmed &&
+        id_of(&n->votes, e->epoch) == 0) {
+        (void) RULE(o, theirs.epoch != own.epoch ? theirs.epoch > own.epoch
+                                                 : theirs.index >= own.index,
+                    "R4", n, own, "votes for a candidate whose log ends earlier, at", theirs);
+    }
+}
+
 static void on_leader(struct observer *o, struct obs_node *n, uint64_t term)
 {
     const struct hard_state *own = &n->synced.hard;
@@ -124,6 +139,9 @@ static void on_trace(struct observer *o, struct obs_node *n, const struct trace_
     case TRACE_BECAME_CANDIDATE: /* of a pre-vote: of the term to come */
     case TRACE_START:
         n->leader = false;
+        break;
+    case TRACE_VOTE:
+        on_vote(o, n, e);
         break;
     case TRACE_TRUNCATE:
         (void) RULE(o, !n->leader, "R2", n, at(e->index, n->lead_epoch),
@@ -355,7 +373,9 @@ static void match_sent(struct observer *o, const struct obs_node *n, const struc
     const struct log_pos where = {m->last, m->epoch};
     bool in_this_turn = m->type == MSG_RAFT_HEARTBEAT_REPLY;
     if (!RULE(o, map_get(&o->leaders, m->epoch) == leader, "R6", n, where,
-              "reports a match to a node that does not lead this term", at(0, 0))) {
+              "reports a match to a node that does not lead this term", at(0, 0)) ||
+        !RULE(o, in_this_turn || image->hard.epoch >= m->epoch, "R6", n, where,
+              "reports a match; its disk has only", at(0, image->hard.epoch))) {
         return;
     }
     if (m->last <= image->trimmed || image->hard.epoch > m->epoch) {
@@ -378,6 +398,10 @@ static void match_sent(struct observer *o, const struct obs_node *n, const struc
 
 static void on_send(struct observer *o, struct obs_node *n, const struct message *m)
 {
+    if (m->type == MSG_RAFT_VOTE) {
+        n->campaign = m->epoch;
+        n->campaign_pos = m->pos;
+    }
     if (m->type == MSG_RAFT_VOTE_REPLY && !m->reject) {
         vote_sent(o, n, m);
     }

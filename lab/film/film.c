@@ -145,6 +145,7 @@ static void on_trace(void *film, const struct trace_event *e)
         break;
     case TRACE_SEND: /* the simulator tells more of messages and calls */
     case TRACE_RECEIVE:
+    case TRACE_READ_ASKED:
     case TRACE_REQUEST:
     case TRACE_REPLY:
         break;

@@ -108,7 +108,8 @@ static void record_trace(void *ctx, const struct trace_event *e)
     if (e->kind == TRACE_DURABLE) {
         find_write(ctx, &event);
     }
-    if (e->kind != TRACE_SEND && e->kind != TRACE_RECEIVE) { /* messages come by themselves */
+    /* Messages come by themselves, and a read is shown by its call. */
+    if (e->kind != TRACE_SEND && e->kind != TRACE_RECEIVE && e->kind != TRACE_READ_ASKED) {
         record(ctx, &event);
     }
 }

@@ -78,7 +78,8 @@ static struct play_event *record(struct play *p, const struct trace_event *event
 static void on_trace(void *play, const struct trace_event *event)
 {
     struct play *p = play;
-    if (event->kind == TRACE_RECEIVE || event->kind == TRACE_STOP) {
+    if (event->kind == TRACE_RECEIVE || event->kind == TRACE_STOP ||
+        event->kind == TRACE_READ_ASKED) {
         return; /* the session tells these itself */
     }
     struct play_event *e = record(p, event);

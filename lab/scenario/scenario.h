@@ -270,7 +270,8 @@ struct scenario_requirement {
 /* And the simulator around it: when a model disk begins a new log file; whether messages travel as
  * bytes of proto/wire_peer, else as objects; the percentage of each disk that the state takes
  * (sim_space.c), 0 for endless disks; how much free space nodes measure on endless disks, 0 for no
- * measurement; how many bytes each lane of a link queues; whether N1 is checked. Both worlds:
+ * measurement; how many bytes each lane of a link queues; whether N1 is checked; for how long at
+ * most a node collects inputs before it takes their output, 0 for not at all. Both worlds:
  * whether nodes have `heal: auto`. */
 #define SCENARIO_OPTION_MAP(X)                                                                     \
     SCENARIO_REPLICA_OPTION_MAP(X)                                                                 \
@@ -280,6 +281,7 @@ struct scenario_requirement {
     X(WIRE, "wire", FLAG, 0, 1, )                                                                  \
     X(PEER_QUEUE, "peer-queue", BYTES, 1, SCENARIO_TERA, )                                         \
     X(WASTE_CHECK, "waste-check", FLAG, 0, 1, )                                                    \
+    X(GROUP_INPUTS, "group-inputs", TIME, 0, SCENARIO_HOUR_US, )                                   \
     SCENARIO_GRPC_OPTION_MAP(X)                                                                    \
     X(HEAL, "heal", FLAG, 0, 1, )
 

@@ -495,6 +495,15 @@ static void draw_faults(struct swarm *w)
     }
 }
 
+/* Half of the seeds have busy nodes. Their turns stay far below the timeouts. */
+static void draw_turns(struct swarm *w)
+{
+    swarm_domain(w, DOMAIN_TURNS);
+    if (swarm_chance(w, 50)) {
+        w->s->options[OPTION_GROUP_INPUTS] = w->election_us / swarm_magnitude(w, 50, 1000);
+    }
+}
+
 /* Liveness asks for every answer within 15 election timeouts. All callers may wait at one node, and
  * each write may need a slot and two phases of its own. On long links, the pipeline must therefore
  * be wide enough, or else the run would show only that the node is overloaded. */
@@ -542,6 +551,7 @@ void swarm_scenario(const struct engine_ops *engine, uint64_t seed,
     swarm_upgrades(&w);
     swarm_rot(&w);
     swarm_grpc(&w);
+    draw_turns(&w);
     if (ret_scenario->mode == SCENARIO_LIVENESS) {
         widen_pipeline(&w);
         swarm_end_liveness(&w);

@@ -42,6 +42,7 @@ enum swarm_domain {
     DOMAIN_ROT,
     DOMAIN_GRPC,
     DOMAIN_STRAGGLER,
+    DOMAIN_TURNS,
 };
 
 struct swarm {

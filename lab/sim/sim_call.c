@@ -66,7 +66,8 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
         observer_answered(sim->observer, n->id, call->current ? call->floor : 0, known,
                           call->current && call->writes);
         if (call->current && !call->writes) {
-            observer_read(sim->observer, n->id, call->asked_us);
+            observer_read(sim->observer, n->id,
+                          (struct observer_call){call->asked_us, call->floor});
         }
         if (!call->writes && reply->result != NULL) {
             sim_space_shown(sim, n, "answers a read");

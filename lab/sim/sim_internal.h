@@ -163,6 +163,8 @@ struct node {
     struct rng rng;          /* of its disk times */
     bool limited;            /* by the last STEP_RELOAD */
     uint64_t wake_us;
+    uint64_t tick_us; /* by its own clock: from then on, an input gets a tick first */
+    bool collects;    /* inputs wait for the turn at wake_us */
     struct list log_queue;
     struct list log_group; /* under way */
     struct state_flush *flush;
@@ -281,8 +283,8 @@ void sim_node_stop(struct sim *sim, struct node *n, bool power);
 /* Its replica or a store failed: the process ends, and that must have a reason. */
 void sim_node_fatal(struct sim *sim, struct node *n, int err, const char *where);
 void sim_node_event(struct sim *sim, struct event *event);
-/* Around every input: time first; afterwards everything it caused is carried out. leave returns at
- * once when the node is gone meanwhile. */
+/* Around every input: time first; afterwards everything it caused is carried out. With `option
+ * group-inputs`, both wait for the node's next turn, as in a busy server. */
 void sim_node_enter(struct sim *sim, struct node *n);
 void sim_node_leave(struct sim *sim, struct node *n);
 void sim_node_wake(struct sim *sim, struct node *n, uint64_t at_us); /* a turn then, or earlier */

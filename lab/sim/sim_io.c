@@ -210,6 +210,7 @@ static void configure_done(struct sim *sim, struct node *n)
     n->configuring = NULL;
     sim_node_enter(sim, n);
     replica_configured(n->replica);
+    n->tick_us = 0; /* the replica starts to serve with its next tick */
     sim_node_leave(sim, n);
 }
 

@@ -18,6 +18,7 @@
 enum {
     TAKES_MAX = 4,
     TURN_US = 20, /* until a replica with more work gets its next turn */
+    SLEPT_US = 10000, /* as in server_wake: an input after such a pause gets a tick first */
 };
 
 /* The node's own clock. */
@@ -46,7 +47,7 @@ static void set_wake(struct sim *sim, struct node *n)
     uint64_t deadline = replica_deadline(n->replica);
     uint64_t at = deadline == UINT64_MAX ? deadline : sim_node_virtual(sim, n, deadline);
     at = u64_max(at, sim->now_us + 1);
-    if (replica_busy(n->replica) || replica_has_output(n->replica)) {
+    if (n->collects || replica_busy(n->replica) || replica_has_output(n->replica)) {
         at = sim->now_us + TURN_US;
     }
     sim_node_wake(sim, n, at);
@@ -112,6 +113,7 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
         }
         sim_io_write(n, w);
     }
+    observer_turn_ends(sim->observer, n->id);
     if (out->trim.index != 0) {
         sim_io_trim(n, out->trim);
     }
@@ -140,7 +142,7 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
     }
 }
 
-void sim_node_enter(struct sim *sim, struct node *n)
+static void tick(struct sim *sim, struct node *n)
 {
     for (uint32_t from = 1; from <= sim->scenario->nodes; from++) {
         if (link_delivers_fragment(&sim->links[from][n->number], sim->now_us)) {
@@ -148,11 +150,13 @@ void sim_node_enter(struct sim *sim, struct node *n)
             sim->health.fragment_us = sim->now_us;
         }
     }
+    n->tick_us = sim_node_local(sim, n) + SLEPT_US;
     replica_tick(n->replica, sim_node_local(sim, n));
 }
 
-void sim_node_leave(struct sim *sim, struct node *n)
+static void take_output(struct sim *sim, struct node *n)
 {
+    n->collects = false;
     sim_space_turn(sim, n);
     sim_port_read(sim, n);
     for (uint32_t i = 0; i < TAKES_MAX && (i == 0 || replica_has_output(n->replica)); i++) {
@@ -180,6 +184,26 @@ void sim_node_leave(struct sim *sim, struct node *n)
     }
 }
 
+void sim_node_enter(struct sim *sim, struct node *n)
+{
+    observer_turn_begins(sim->observer, n->id);
+    if (sim->scenario->options[OPTION_GROUP_INPUTS] == 0 ||
+        sim_node_local(sim, n) >= n->tick_us) {
+        tick(sim, n);
+    }
+}
+
+void sim_node_leave(struct sim *sim, struct node *n)
+{
+    uint64_t group_us = sim->scenario->options[OPTION_GROUP_INPUTS];
+    if (group_us == 0) {
+        take_output(sim, n);
+    } else if (!n->collects) {
+        n->collects = true;
+        sim_node_wake(sim, n, sim->now_us + rng_between(&n->rng, 1, group_us));
+    }
+}
+
 void sim_node_event(struct sim *sim, struct event *event)
 {
     struct node *n = &sim->nodes[event->node];
@@ -203,8 +227,8 @@ void sim_node_event(struct sim *sim, struct event *event)
     switch (event->kind) {
     case EVENT_WAKE:
         if (event->time_us == n->wake_us) {
-            sim_node_enter(sim, n);
-            sim_node_leave(sim, n);
+            tick(sim, n);
+            take_output(sim, n);
         }
         break;
     case EVENT_MESSAGE:
@@ -430,8 +454,8 @@ void sim_node_start(struct sim *sim, struct node *n)
         sim_port_open(sim, n);
         run_node_up(sim->run, n->number);
         sim_greet_peers(sim, n);
-        sim_node_enter(sim, n);
-        sim_node_leave(sim, n);
+        tick(sim, n);
+        take_output(sim, n);
     } else {
         node_data_close(&data); /* before the disk is as after the death of a process */
         does_not_start(sim, n, err, &error);

@@ -245,6 +245,7 @@ static void post_all(struct test_cluster *t, struct test_node *n)
 static void pump(struct test_cluster *t, struct test_node *n)
 {
     struct test_engine *e = &n->engine;
+    n->turn_us = 0;
     post_all(t, n);
     for (uint32_t rounds = 0; consensus_has_ready(e->consensus); rounds++) {
         struct ready ready;
@@ -265,6 +266,16 @@ static void pump(struct test_cluster *t, struct test_node *n)
     test_cluster_check_leader(t, &status);
     if (t->hooks.settled != NULL) {
         t->hooks.settled(t->hooks.ctx, &status);
+    }
+}
+
+/* The node has had an input. Its output follows at once, or at the end of its turn. */
+static void after_input(struct test_cluster *t, struct test_node *n)
+{
+    if (t->options.group_us == 0) {
+        pump(t, n);
+    } else if (n->turn_us == 0) {
+        n->turn_us = t->now_us + rng_between(&t->rng, 1, t->options.group_us);
     }
 }
 
@@ -294,7 +305,7 @@ static void deliver(struct test_cluster *t, struct test_packet *p)
     list_remove(&p->node);
     advance(t, p->at_us, n);
     if (n->engine.consensus != NULL) {
-        pump(t, n);
+        after_input(t, n);
     }
     if ((!hooked || t->hooks.arrives(t->hooks.ctx, p, lost)) && !lost) {
         t->traffic[m->type].delivered += m->from != m->to ? 1 : 0;
@@ -304,7 +315,7 @@ static void deliver(struct test_cluster *t, struct test_packet *p)
             test_cluster_fail(t, "consensus_step", "step of %s at node %u: %s",
                               message_name(m->type), m->to, err_name(err));
         }
-        pump(t, n);
+        after_input(t, n);
     }
     packet_free(p);
 }
@@ -349,7 +360,7 @@ static struct event next_event(struct test_cluster *t)
         const uint64_t due_us[] = {
             [EVENT_DISK] = test_engine_disk_due(&n->engine),
             [EVENT_LINK] = n->out_count == 0 ? UINT64_MAX : n->out_free_us,
-            [EVENT_TICK] = consensus_deadline(n->engine.consensus),
+            [EVENT_TICK] = n->turn_us != 0 ? n->turn_us : consensus_deadline(n->engine.consensus),
         };
         for (uint32_t kind = EVENT_DISK; kind <= EVENT_TICK; kind++) {
             if (due_us[kind] < next.at_us) {
@@ -378,13 +389,15 @@ static void happen(struct test_cluster *t, const struct event *e)
     } else if (e->kind == EVENT_LINK) {
         t->now_us = u64_max(t->now_us, e->at_us);
         link_turn(t, e->node);
+    } else if (e->kind == EVENT_DISK) {
+        advance(t, e->at_us, e->node);
+        test_engine_disk_done(&e->node->engine);
+        post_all(t, e->node); /* before a later write can change what these messages speak of */
+        after_input(t, e->node);
     } else {
         advance(t, e->at_us, e->node);
-        if (e->kind == EVENT_DISK) {
-            test_engine_disk_done(&e->node->engine);
-        }
         pump(t, e->node);
-        if (e->kind == EVENT_TICK && consensus_deadline(e->node->engine.consensus) <= t->now_us) {
+        if (consensus_deadline(e->node->engine.consensus) <= t->now_us) {
             tick_again(t, e->node);
         }
     }
@@ -557,7 +570,7 @@ void test_cluster_wake(struct test_cluster *t, uint32_t node)
 {
     struct test_node *n = awake(t, node);
     ASSERT(n != NULL);
-    pump(t, n);
+    after_input(t, n);
 }
 
 int test_cluster_propose(struct test_cluster *t, uint32_t node, uint64_t command)
@@ -569,7 +582,7 @@ int test_cluster_propose(struct test_cluster *t, uint32_t node, uint64_t command
     struct value *v = value_numbered(command, 8);
     int err = consensus_propose(n->engine.consensus, v);
     value_unref(v);
-    pump(t, n);
+    after_input(t, n);
     return err;
 }
 
@@ -593,14 +606,14 @@ int test_cluster_read(struct test_cluster *t, uint32_t node, uint64_t *ret_ctx)
         return ERR_CLOSED;
     }
     t->reads = xrealloc(t->reads, (t->reads_count + 1) * sizeof *t->reads);
-    t->reads[t->reads_count++] = (struct test_read){node, t->committed, ERR_AGAIN, 0};
+    t->reads[t->reads_count++] = (struct test_read){node, test_cluster_floor(t), ERR_AGAIN, 0};
     int err = consensus_read(n->engine.consensus, t->reads_count);
     if (err == OK) {
         *ret_ctx = t->reads_count;
     } else {
         t->reads[t->reads_count - 1].err = err;
     }
-    pump(t, n);
+    after_input(t, n);
     return err;
 }
 
@@ -629,7 +642,7 @@ int test_cluster_change(struct test_cluster *t, uint32_t node, const struct chan
     if (err == OK) {
         err = consensus_propose_change(n->engine.consensus, &next);
     }
-    pump(t, n);
+    after_input(t, n);
     return err;
 }
 
@@ -640,7 +653,7 @@ int test_cluster_transfer(struct test_cluster *t, uint32_t node, uint32_t to)
         return ERR_CLOSED;
     }
     int err = consensus_transfer(n->engine.consensus, to);
-    pump(t, n);
+    after_input(t, n);
     return err;
 }
 

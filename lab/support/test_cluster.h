@@ -19,8 +19,8 @@
  * `failure` is the time, the id of the first broken rule (of Raft/of Paxos, or a function of
  * consensus.h), and what happened. The rules are: agreement (R5, P1: one value an index, over all
  * nodes and lives), write before send (R6, P14: a vote, promise, accepted or append success is true
- * of what the sender's disk holds when it leaves), a read point below what was committed when it
- * was asked for (R9), a commit index that moves back, two leaders of an epoch (R1).
+ * of what the sender's disk holds when it leaves), a read point below a slot that was known to be
+ * chosen when it was asked for (R9), a commit index that moves back, two leaders of an epoch (R1).
  */
 #ifndef SYNOD_LAB_SUPPORT_TEST_CLUSTER_H
 #define SYNOD_LAB_SUPPORT_TEST_CLUSTER_H
@@ -59,6 +59,9 @@ struct test_cluster_options {
     void *ctx; /* of both */
     /* What a node has sent still arrives after its crash, until it starts again. */
     bool last_words;
+    /* A node collects inputs for up to this long, then ticks, and only then gives its output, as a
+     * busy server does. 0: it gives its output after each input. */
+    uint64_t group_us;
 };
 
 /* A message under way. */
@@ -107,6 +110,7 @@ struct test_node {
     uint32_t out_last; /* whose turn it was */
     uint64_t out_free_us;
     uint64_t in_free_us;
+    uint64_t turn_us;        /* group_us: when it gives its output next; 0: no input waits */
     uint64_t again_until_us; /* just after the last tick that left its deadline due */
 };
 
@@ -139,6 +143,7 @@ struct test_cluster {
     uint64_t reads_count;
     struct test_chosen *chosen; /* by index */
     uint64_t chosen_count;
+    uint32_t stop_signs;     /* how many of the committed values end a configuration */
     struct log_pos *leaders; /* node as index, epoch */
     uint32_t leaders_count;
 };

@@ -105,6 +105,7 @@ void test_cluster_apply(struct test_cluster *t, struct test_node *n, uint64_t co
         (void) value_next(entry.value, &cursor, &command); /* false: a no-op is command 0 */
         if (index > t->committed) {
             t->committed = index;
+            t->stop_signs += entry.value->kind == VALUE_CONFIG ? 1 : 0;
             if (index >= t->chosen_count) {
                 t->chosen_count = 2 * index + 64;
                 t->chosen = xrealloc(t->chosen, t->chosen_count * sizeof *t->chosen);
@@ -125,6 +126,31 @@ void test_cluster_apply(struct test_cluster *t, struct test_node *n, uint64_t co
     }
 }
 
+/* Returns the value that a running node knows to be chosen for this slot, or NULL. Values after
+ * the end of a configuration are void. */
+static const struct value *known_value(const struct test_cluster *t, uint64_t index)
+{
+    for (uint32_t i = 1; i <= t->options.nodes; i++) {
+        const struct test_engine *e = &t->nodes[i].engine;
+        const struct slot *s = e->consensus == NULL ? NULL : log_slot(e->log, index);
+        if (s != NULL && s->state == SLOT_CHOSEN &&
+            epoch_configuration(s->epoch) == t->stop_signs) {
+            return s->value;
+        }
+    }
+    return NULL;
+}
+
+uint64_t test_cluster_floor(const struct test_cluster *t)
+{
+    uint64_t floor = t->committed;
+    const struct value *next;
+    while ((next = known_value(t, floor + 1)) != NULL && next->kind != VALUE_CONFIG) {
+        floor++;
+    }
+    return next == NULL ? floor : floor + 1;
+}
+
 void test_cluster_take_reads(struct test_cluster *t, const struct ready *ready)
 {
     for (uint32_t i = 0; i < ready->reads_count; i++) {
@@ -140,10 +166,10 @@ void test_cluster_take_reads(struct test_cluster *t, const struct ready *ready)
         }
         read->err = r->err;
         read->index = r->index;
-        if (r->err == OK && r->index < read->committed) {
+        if (r->err == OK && r->index < read->floor) {
             test_cluster_fail(
                 t, "R9", "node %u reads at slot %llu, but slot %llu was committed before the read",
-                read->node, llu(r->index), llu(read->committed));
+                read->node, llu(r->index), llu(read->floor));
         }
     }
 }

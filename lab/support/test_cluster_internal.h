@@ -8,7 +8,7 @@
 
 struct test_read {
     uint32_t node;
-    uint64_t committed; /* when it was asked for */
+    uint64_t floor;     /* test_cluster_floor when it was asked for */
     int err;            /* ERR_AGAIN: pending */
     uint64_t index;
 };
@@ -32,7 +32,10 @@ void test_cluster_check_leader(struct test_cluster *t, const struct consensus_st
 /* R5, P1: the node applies its log up to `commit`, and must find there what the others found. */
 void test_cluster_apply(struct test_cluster *t, struct test_node *n, uint64_t commit);
 
-/* R9: notes the read points, which must cover all that was committed before their reads. */
+/* R9: returns the end of the prefix in which each slot is known to be chosen by some node. */
+uint64_t test_cluster_floor(const struct test_cluster *t);
+
+/* R9: notes the read points, which must cover the floors of their reads. */
 void test_cluster_take_reads(struct test_cluster *t, const struct ready *ready);
 
 #endif

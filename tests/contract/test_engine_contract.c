@@ -467,6 +467,7 @@ static void weather(uint32_t nodes, uint64_t seed, bool small_memory)
     o.delay_min_us = 500;
     o.delay_max_us = 12000;
     o.disk_us = 3000;
+    o.group_us = seed % 2 == 0 ? 5000 : 0;
     if (small_memory) {
         o.memory_max = 200; /* a handful of values: laggards are fed from the store */
         o.slots_max = 128;

@@ -69,6 +69,10 @@ static const struct observer_case cases[] = {
     {"own vote counted before it is durable", RAFT, "R6",
      "hand 1 epoch=1 vote=1; write 23 epoch=1 vote=1; send 23 vote to=1 epoch=1",
      "became_leader 1 epoch=1"},
+    {"vote for a shorter log", RAFT, "R4",
+     ONE "send 3 vote_request to=2 epoch=2", "vote 2 epoch=2 to=3"},
+    {"match before the term is durable", RAFT, "R6", ONE "hand 3 epoch=1",
+     "send 3 append_reply to=1 epoch=1"},
     {"leader without what is committed", RAFT, "R4",
      ONE "became_follower 1 epoch=2; elect 2 epoch=2 by=12; became_follower 2 epoch=3",
      "elect 3 epoch=3 by=13"},
@@ -167,6 +171,24 @@ static const struct observer_case cases[] = {
      ONE "restart 2 restored=1; write 23 epoch=3; write 23 1@2=8; write 2 2@3=9", "write 3 2@3=9"},
 
     /* Clients. */
+    {"read index below a commit", RAFT, "R9",
+     "read_asked 3 ctx=1;" ONE "read_asked 3 ctx=2; send 1 append to=3; read_ready 3 ctx=1",
+     "read_ready 3 ctx=2"},
+    {"read index below a slot that is known beyond a gap", PAXOS, "R9",
+     "accepts 12 2@1.1=7; chosen 1 2@1.1=7; read_asked 3 ctx=1; accepts 12 1@1.1=8;"
+     "read_asked 3 ctx=2; accepts 12 3@1.1=9; read_asked 3 ctx=3; send 1 chosen to=3;"
+     "read_ready 3 ctx=1; read_ready 3 2 ctx=3",
+     "read_ready 3 1 ctx=2"},
+    {"read index without a quorum", RAFT5, "R9",
+     "read_asked 1 ctx=1; send 2 prevote to=1; read_asked 1 ctx=2; send 3 prevote to=1;"
+     "read_ready 1 ctx=1",
+     "read_ready 1 ctx=2"},
+    {"read before its read index is applied", RAFT, "R9", ONE "read_ready 1 1 time=5",
+     "read 1 time=5"},
+    {"fresh state but a stale read index", RAFT, "R9",
+     ONE "apply 1 1; read_ready 1 time=5; read 1 time=5", "read 1 time=5 floor=1"},
+    {"commit whose entry is missing at the end of the turn", RAFT, "R7",
+     ONE "hand 3 epoch=1; input 3; commit 3 1; sync 3", "output 3"},
     {"read of the past", RAFT, "R9", /* a local one has no floor */
      ONE "expect committed=1; answer 1 floor=1 applied=1; answer 3 applied=0",
      "answer 3 floor=1 applied=0"},
@@ -220,6 +242,8 @@ static const struct observer_case cases[] = {
     {"notice of what is not chosen", PAXOS, "P3",
      SEVEN "send 1 chosen to=3 1@1.1=7; send 1 chosen to=3 1@1.1 last=1 commit=1",
      "send 1 chosen to=3 1@1.1 last=2"},
+    {"notice under a ballot that chose nothing", PAXOS, "P3",
+     "accepts 12 1@2.1=7; send 1 chosen to=3 1@2.1 last=1", "send 1 chosen to=3 1@1.1 last=1"},
     {"learn reply with another value", PAXOS, "P3", SEVEN, "send 1 learn_reply to=3 1@1.1=9"},
     {"commit of Paxos that does not rise", PAXOS, "P8", "accepts 12 1@1.2=7; commit 1 1",
      "commit 1 1"},
@@ -404,7 +428,8 @@ static const struct observer_case cases[] = {
 
     /* Clients at the border. */
     {"read by a void read point", RAFT, "C5",
-     STOP "read_ready 1 1 time=5; read_ready 1 2 time=7; commit 1 2; end 1 2=raft1; read 1 time=4",
+     STOP "read_ready 1 1 time=5; read_ready 1 2 time=7; commit 1 2; end 1 2=raft1; apply 1 1;"
+          "apply 1 2; read 1 time=4",
      "read 1 time=6"},
     {"change answered before a quorum runs it", RAFT, "C8", ENDED "write 1" BEGIN, "changed 1"},
     {"change that takes effect twice", RAFT, "C8", BEGUN "write 1 3@1:1=raft2",

@@ -146,6 +146,7 @@ TEST(test_raft_lossy_network_makes_progress)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         choose("raft", 5, seed);
+        o.group_us = seed % 2 == 0 ? 2000 : 0;
         o.loss = 25;
         o.duplicate = 25;
         o.delay_min_us = 100;

@@ -221,6 +221,7 @@ static void trace(struct run *r, const struct step *s, uint8_t kind)
         .configuration = r->runs[s->node].number,
         .engine = r->runs[s->node].engine,
         .from = (uint32_t) s->numbers[FROM],
+        .to = (uint32_t) s->numbers[TO],
         .epoch = at->epoch != 0 ? at->epoch : s->numbers[EPOCH],
         .index = at->index,
         .hash = at->value != NULL ? at->value->crc : s->numbers[HASH],
@@ -477,7 +478,11 @@ static void do_step(struct run *r, const struct step *s)
     } else if (strcmp(verb, "answer") == 0) {
         observer_answered(r->o, s->node, s->numbers[FLOOR], s->numbers[APPLIED], s->given[WRITE]);
     } else if (strcmp(verb, "read") == 0) {
-        observer_read(r->o, s->node, s->numbers[TIME]);
+        observer_read(r->o, s->node, (struct observer_call){s->numbers[TIME], s->numbers[FLOOR]});
+    } else if (strcmp(verb, "input") == 0) {
+        observer_turn_begins(r->o, s->node);
+    } else if (strcmp(verb, "output") == 0) {
+        observer_turn_ends(r->o, s->node);
     } else if (strcmp(verb, "changed") == 0) {
         const struct change change = {.from = (uint32_t) s->numbers[FROM]};
         observer_changed(r->o, s->node, &change);

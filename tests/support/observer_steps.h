@@ -26,7 +26,8 @@
  *     lose          the disk is gone for good
  *     trim          the log up to an index is dropped
  *     answer        a client gets its answer: applied, floor, write=1
- *     read          a read that came at `time` is answered
+ *     read          a read that came at `time` is answered: floor
+ *     input, output  a turn with several inputs begins, or ends
  *     changed       a change of configuration `from` is answered
  *     asks          an operator asks to `add`, `remove` or `promote` this node: id, force=1
  *     claims        the node's key asks to join, by the key of node `from` or without a proof
