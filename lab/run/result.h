@@ -115,7 +115,7 @@ struct run_result {
     uint64_t virtual_us; /* how long it took; real time on processes */
     uint64_t gap_us;     /* longest time without an answered write, from the first one to the end of
                             faults */
-    uint64_t stall_us;   /* like gap_us, but counts only the time with a quorum (run_stall.h) */
+    uint64_t stall_us;   /* like gap_us, but counts only the time with a quorum (run_outage.h) */
     uint64_t settle_us;  /* how long the end took */
     uint64_t counts[RUN_COUNTS];
     uint64_t length_counts[RUN_COUNTS]; /* the same, from the start to the end of the faults */

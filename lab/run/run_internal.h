@@ -29,7 +29,6 @@
 #include "lab/run/run_effect.h"
 #include "lab/run/run_keys.h"
 #include "lab/run/run_outage.h"
-#include "lab/run/run_stall.h"
 #include "lab/scenario/trigger.h"
 
 struct Api__KeyValue;

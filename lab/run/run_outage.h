@@ -1,6 +1,6 @@
 /*
  * run_outage.h - when the cluster of a run certainly had no quorum, and how long it was certainly
- * well. The checks of leases need both (K11, K12).
+ * well. The checks of leases need both (K11, K12). It also measures stalls.
  *
  * It judges by which nodes run and which links are cut, never by what a node believes. Faults that
  * blur this picture, such as a clock that stops or a link that holds messages back, end the
@@ -11,6 +11,8 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "lab/scenario/scenario.h"
 
 struct run;
 
@@ -30,5 +32,26 @@ void run_outages_update(struct run *r);
 /* Returns how long the cluster has been well in all, without the time that each recovery may take.
  * Returns 0 once the run has had a fault other than a cut link. */
 uint64_t run_well_us(const struct run *r);
+
+/* A stall is the time between two answered writes in which the cluster had a quorum.
+ *
+ * There is a quorum while some voter can exchange messages with a majority of the voters. A node
+ * does not count while it is down or paused, or while its disk hangs, and a link does not count
+ * while it is cut or clogged. The result is a statistic, and no check depends on it. */
+struct run_stall {
+    uint64_t lasted_us; /* the time with a quorum between the last write and the last update */
+    uint64_t quorum_us; /* the stall goes on from this time, unless a fault comes first */
+    uint64_t frozen_until_us[SCENARIO_NODES_MAX + 1]; /* when each node's pause or hang ends */
+};
+
+/* Adds the time since the last update to the stall, and raises run_result.stall_us to it. Call this
+ * whenever the quorum may have changed. */
+void run_stall_update(struct run *r);
+
+/* Notes that a fault has hit this node. */
+void run_stall_fault(struct run *r, uint32_t node, const struct scenario_step *step);
+
+/* Ends the stall, because a write was answered. */
+void run_stall_end(struct run *r);
 
 #endif
