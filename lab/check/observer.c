@@ -69,6 +69,8 @@ void observer_free(struct observer *o)
         observer_image_release(&n->handed);
         observer_image_release(&n->synced);
         map_release(&n->reads);
+        map_release(&n->writes);
+        map_release(&n->exempt);
         map_release(&n->votes);
         map_release(&n->granted);
         free(n);
@@ -138,6 +140,8 @@ struct obs_node *observer_node(struct observer *o, uint32_t node)
         n->id = node;
         n->era = o->founders;
         map_init(&n->reads, OBSERVER_MAP_MAX);
+        map_init(&n->writes, OBSERVER_MAP_MAX);
+        map_init(&n->exempt, OBSERVER_MAP_MAX);
         map_init(&n->votes, OBSERVER_MAP_MAX);
         map_init(&n->granted, OBSERVER_MAP_MAX);
         o->nodes[node] = n;
@@ -199,6 +203,7 @@ void observer_turn_ends(struct observer *o, uint32_t node)
 {
     struct obs_node *n = observer_enter(o, node);
     n->in_turn = false;
+    n->turns++;
     check_commit(o, n);
 }
 
@@ -233,6 +238,7 @@ static void on_apply(struct observer *o, struct obs_node *n, const struct trace_
             p->applied = true;
             p->state_hash = e->hash;
             n->applied = e->index;
+            observer_batch_exempt(n, p->chosen_crc);
             (void) RULE(o, observer_on_quorum(o, e->index), "D1", n, where,
                         "applied an entry that is not durable on a quorum", at(0, 0));
         }
@@ -456,10 +462,12 @@ void observer_send(struct observer *o, uint32_t node, const struct message *m)
 
 /* Clients. */
 
-void observer_submit(struct observer *o, uint8_t tag, struct bytes request)
+uint64_t observer_submit(struct observer *o, uint8_t tag, struct bytes request)
 {
+    uint64_t command = hash64_bytes(tag, request);
     /* Known already, or full: then nothing is judged any more by it (observer_walk). */
-    ERR_IGNORE(map_put(&o->commands, hash64_bytes(tag, request), o));
+    ERR_IGNORE(map_put(&o->commands, command, o));
+    return command;
 }
 
 void observer_answered(struct observer *o, uint32_t node, uint64_t floor, uint64_t applied,

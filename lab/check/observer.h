@@ -11,6 +11,7 @@
  *     R9 D1                       reads and answers
  *     R8 C1-C5 C8 C10 C11         the end of a configuration and the beginning of the next
  *     R8 C6 C7 C10 C12            members come and go
+ *     K3 K13                      writes that were refused or abandoned
  *     R10                         trimming and snapshots
  *     D4 D8 D9                    what is recovered, and what a node with an old image says
  *
@@ -90,8 +91,14 @@ void observer_state_dropped(struct observer *o, uint32_t node);
 void observer_send(struct observer *o, uint32_t node, const struct message *m);
 
 /* A client's command is given to a node: from now on it may be chosen (P2). `request` is what
- * replica_write gets. */
-void observer_submit(struct observer *o, uint8_t tag, struct bytes request);
+ * replica_write gets. Returns a hash that names the command. */
+uint64_t observer_submit(struct observer *o, uint8_t tag, struct bytes request);
+
+/* A caller begins to wait for this command at a node / gets its answer, or leaves with ERR_TIMEOUT
+ * (K3, K13). The node must know of the end by then, and the driver must call observer_turn_ends.
+ * The observer owns the write. */
+struct observer_write *observer_write_begins(struct observer *o, uint32_t node, uint64_t command);
+void observer_write_ends(struct observer *o, struct observer_write *w, int err);
 
 /* Client calls: at the invocation, and when a node answers OK. Reads reflect the floor (R9), but of
  * local ones nothing is due: floor 0. Writes are held by a quorum (D1); the floor is not asked of

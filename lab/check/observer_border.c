@@ -333,6 +333,8 @@ bool observer_border_send(struct observer *o, const struct obs_node *n, const st
     const struct log_pos where = at(0, m->epoch);
     if (m->type == MSG_PULL_REPLY) {
         pull_reply_sent(o, n, m);
+    } else if (m->type == MSG_REPLICA_FORWARD) {
+        observer_batch_forwarded(o, n, m);
     } else if (m->type == MSG_REPLICA_READ_REPLY) {
         uint32_t to = observer_node(o, m->to)->id;
         (void) RULE(o, n->readers[to] == n->heard[to], "R9", n, at(m->pos.index, 0),

@@ -9,6 +9,7 @@
  *     observer_border.c    R8, C1-C11: from one configuration to the next
  *     observer_members.c   R8, C6, C7, C12: who may come, vote and go
  *     observer_read.c      R9, C5: read indexes
+ *     observer_submit.c    K3, K13: writes whose calls have ended
  *     observer_snapshot.c  R10: a snapshot replaces state and log
  *
  * An *era* is what happened under one configuration. It has places of its own for all slots above
@@ -49,6 +50,8 @@ struct obs_record {
     struct obs_record *next;               /* of the same slot */
     struct obs_report *reports;            /* by rank; NULL: none */
     const struct configuration *successor; /* of a stop-sign; else NULL */
+    const struct obs_node *proposer;       /* paxos: NULL until the value is proposed */
+    uint64_t turn;                         /* proposer->turns at that time */
     uint64_t epoch;
     uint64_t hash; /* raft: of the log up to here */
     uint32_t crc;
@@ -129,6 +132,9 @@ struct obs_node {
     bool appointed;          /* this life began the era, as its first leader */
     struct map reads;        /* ctx -> struct obs_read, in the arena */
     uint64_t last_send;      /* observer.sends after the last message of its engine */
+    struct map writes;       /* the hash of a command -> struct observer_write, in the arena */
+    struct map exempt;       /* the checksums that observer_batch_exempt has got */
+    uint64_t turns;          /* counts the calls of observer_turn_ends */
     bool in_turn;            /* it has had inputs whose writes it has not handed out yet */
     struct obs_mark *marks;  /* by index */
     uint64_t marks_size;
@@ -283,6 +289,8 @@ struct obs_record *observer_record(struct observer *o, struct log_pos pos);
 struct obs_record *observer_record_find(const struct observer *o, struct log_pos pos);
 /* Notes that the node has the record durably. Returns on how many voters it ever was. */
 uint32_t observer_count_durable(struct obs_record *r, const struct obs_node *n);
+/* Whether a node may have made the command itself, or completed it. */
+bool observer_made_by_node(const struct observer *o, const struct command *command);
 /* Each command of a value was submitted, once for each record (P2). */
 void observer_walk(struct observer *o, struct obs_record *r, const struct obs_node *n,
                    const struct entry *entry);
@@ -361,6 +369,17 @@ void observer_read_ready(struct observer *o, struct obs_node *n, const struct tr
 void observer_read_point(struct obs_node *n, const struct trace_event *e);
 /* C5: only read points below the end of the node's era are still good. */
 void observer_void_read_points(struct obs_node *n);
+
+/* observer_submit.c */
+
+/* The node may propose this batch whatever its own callers do, because another node has forwarded
+ * it, or because it is applied and a copy has no effect. */
+void observer_batch_exempt(struct obs_node *n, uint32_t crc);
+void observer_batch_forwarded(struct observer *o, const struct obs_node *n,
+                              const struct message *m);
+/* The node is the first to write the value of this record. */
+void observer_batch_written(struct observer *o, const struct obs_record *r,
+                            const struct obs_node *n, const struct entry *entry);
 
 /* observer_members.c */
 

@@ -112,8 +112,7 @@ struct obs_report *observer_report(struct observer *o, struct obs_record *r,
     return &r->reports[rank_of(n)];
 }
 
-/* Whether a node may have made the command itself, or completed it. */
-static bool made_by_node(const struct observer *o, const struct command *command)
+bool observer_made_by_node(const struct observer *o, const struct command *command)
 {
     bool client = (command->session & SESSION_CLIENT_BIT) != 0;
     switch (command->tag & ~TAG_WITH_CALLER) {
@@ -148,12 +147,13 @@ void observer_walk(struct observer *o, struct obs_record *r, const struct obs_no
     }
     while (value_next(entry->value, &cursor, &command)) {
         uint64_t hash = hash64_bytes(command.tag, command.payload);
-        if (!RULE(o, made_by_node(o, &command) || map_get(&o->commands, hash) != NULL, "P2", n,
-                  at(entry->index, entry->epoch), "writes a command that no client submitted",
-                  at(0, 0))) {
+        if (!RULE(o, observer_made_by_node(o, &command) || map_get(&o->commands, hash) != NULL,
+                  "P2", n, at(entry->index, entry->epoch),
+                  "writes a command that no client submitted", at(0, 0))) {
             return;
         }
     }
+    observer_batch_written(o, r, n, entry);
 }
 
 /* Images. */

@@ -299,6 +299,8 @@ void observer_proposed(struct observer *o, struct obs_node *n, struct log_pos po
         return;
     }
     r->safe = true;
+    r->proposer = n;
+    r->turn = n->turns;
     if (is_multi(o) && RULE(o, n->leader && n->lead_epoch == pos.epoch, "P6", n, pos,
                             "proposes, but is not the leader", at(0, 0))) {
         check_no_gap(o, n, pos);

@@ -46,6 +46,15 @@ static void judge_room(struct sim *sim, const struct call *call, const struct re
     }
 }
 
+static void end_call(struct sim *sim, struct call *call, int err)
+{
+    if (call->write != NULL) {
+        observer_write_ends(sim->observer, call->write, err);
+    }
+    call->write = NULL;
+    call->id = 0;
+}
+
 static void answer(struct sim *sim, uint32_t client, const struct replica_reply *reply)
 {
     int err = reply->err;
@@ -81,7 +90,7 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
     }
     const Api__LeaseKeepAliveResponse *renewed =
         API_NEW(LeaseKeepAliveResponse, lease_keep_alive_response, .ttl = reply->renewed.ttl);
-    call->id = 0;
+    end_call(sim, call, err);
     const struct run_answer said = {.node = n->number,
                                     .err = err,
                                     .response = reply->result != NULL ? reply->result->response
@@ -123,13 +132,15 @@ static int submit(struct sim *sim, struct node *n, const struct run_call *call, 
                                                                     .request = call->request,
                                                                     .caller = call->caller});
     }
+    uint64_t command;
     if (call->caller.user == 0) {
-        observer_submit(sim->observer, call->tag, call->request);
+        command = observer_submit(sim->observer, call->tag, call->request);
     } else { /* P2: the log must not name another user */
         struct blob *payload = command_payload_new(call->request, call->caller);
-        observer_submit(sim->observer, call->tag | TAG_WITH_CALLER, blob_bytes(payload));
+        command = observer_submit(sim->observer, call->tag | TAG_WITH_CALLER, blob_bytes(payload));
         blob_unref(payload);
     }
+    sim->calls[call->client].write = observer_write_begins(sim->observer, n->id, command);
     return replica_write(n->replica, &(struct replica_write_args){.call = id,
                                                                   .deadline_us = deadline,
                                                                   .tag = call->tag,
@@ -158,8 +169,8 @@ void sim_call(struct world *w, const struct run_call *call)
     uint64_t id = (uint64_t) call->client << 40 | ++sim->call_number;
     /* What answers a repeated write may be the answer to its first attempt. */
     uint64_t floor = call->again ? own->floor : observer_invoked(sim->observer);
-    *own =
-        (struct call){id, n->number, n->life, floor, call->writes, call->current, sim->now_us, {0}};
+    *own = (struct call){
+        id, n->number, n->life, floor, call->writes, call->current, sim->now_us, {0}, NULL};
     if (call->change != NULL) {
         own->change = completed(call);
     }
@@ -197,7 +208,7 @@ void sim_cancel(struct world *w, uint32_t client)
     if (sim->tap.ctx != NULL) {
         sim->tap.answer(sim->tap.ctx, client, NULL);
     }
-    call->id = 0;
+    end_call(sim, call, ERR_TIMEOUT);
 }
 
 void sim_call_reply(struct sim *sim, struct node *n, const struct replica_reply *reply)

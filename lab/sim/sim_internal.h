@@ -203,6 +203,7 @@ struct call {
     bool current;
     uint64_t asked_us;
     struct change change; /* id 0: the call is none */
+    struct observer_write *write; /* NULL unless it is an open write that bypasses the API */
 };
 
 struct sim_stream {

@@ -188,7 +188,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nnodes 5\nmix put 0",
          "mix: the clients have nothing to do; at least one weight must be above 0"},
         {"scenario 2\nnodes 5\nexpect red K99",
-         "expect red: no such property; R1 to R12, P1 to P14, K1 to K7, D1 to D9, C1 to C12, N1, "
+         "expect red: no such property; R1 to R12, P1 to P14, K1 to K13, D1 to D9, C1 to C12, N1, "
          "A1 to A4"},
         {"scenario 2\nnodes 5\nat 1s power-loss 6",
          "`at 1s power-loss 6`: node 6 does not exist; the nodes are 1 to 5"},

@@ -1,0 +1,102 @@
+/*
+ * observer_submit.c - checks which writes a node still submits after their calls have ended (K3,
+ * K13).
+ *
+ * A node submits a batch when it forwards it, or proposes it for a slot that never held it. The
+ * check knows a write by its bytes, and a call's end by what its client saw. Equal writes at one
+ * node count as one write with several callers.
+ */
+#include "base/hash/hash.h"
+#include "lab/check/observer_internal.h"
+#include "lab/support/own_engine.h"
+
+struct observer_write {
+    const struct obs_node *node;
+    uint64_t end_turn; /* node->turns when the last call ended */
+    uint32_t calls;
+    uint32_t ended;   /* how many of the calls were cancelled, timed out or were refused */
+    uint32_t refused; /* how many were told that the write is certainly not applied */
+    bool submitted;
+};
+
+struct observer_write *observer_write_begins(struct observer *o, uint32_t node, uint64_t command)
+{
+    struct obs_node *n = observer_node(o, node);
+    struct observer_write *w = map_get(&n->writes, command);
+    if (w == NULL) {
+        w = arena_alloc(&o->arena, sizeof *w);
+        *w = (struct observer_write) {.node = n};
+        ERR_IGNORE(map_put(&n->writes, command, w)); /* a write that finds no room is not checked */
+    }
+    w->calls++;
+    return w;
+}
+
+static void check_refused(struct observer *o, const struct observer_write *w)
+{
+    (void) RULE(o, !w->submitted || w->refused < w->calls, "K3", w->node, at(0, 0),
+                "has both refused a write and submitted it", at(0, 0));
+}
+
+void observer_write_ends(struct observer *o, struct observer_write *w, int err)
+{
+    bool refused = err == ERR_NO_LEADER || err == ERR_TOO_MANY_REQUESTS;
+    w->ended += refused || err == ERR_TIMEOUT;
+    w->refused += refused;
+    w->end_turn = w->node->turns;
+    check_refused(o, w);
+}
+
+void observer_batch_exempt(struct obs_node *n, uint32_t crc)
+{
+    ERR_IGNORE(map_put(&n->exempt, crc, n)); /* it may be exempt already */
+}
+
+/* `turn` is n->turns at the submission. The output that follows the end of a call may have been
+ * made before it, so only later output counts. */
+static void check_batch(struct observer *o, const struct obs_node *n, const struct entry *entry,
+                        uint64_t turn)
+{
+    uint32_t commands = 0;
+    uint32_t gone = 0;
+    struct command command;
+    for (size_t cursor = 0; value_next(entry->value, &cursor, &command); commands++) {
+        struct observer_write *w = map_get(&n->writes, hash64_bytes(command.tag, command.payload));
+        if (w != NULL && !observer_made_by_node(o, &command)) {
+            gone += w->ended == w->calls && turn > w->end_turn + 1;
+            w->submitted = true;
+            check_refused(o, w);
+        }
+    }
+    /* A user's engine need not be able to withdraw a value. */
+    (void) RULE(o, gone == 0 || gone < commands || own_engine_is(o->options.engine), "K13", n,
+                at(entry->index, 0), "submits a batch whose callers have all gone", at(0, 0));
+}
+
+void observer_batch_forwarded(struct observer *o, const struct obs_node *n, const struct message *m)
+{
+    for (uint32_t i = 0; i < m->entries_count; i++) {
+        struct value *value = m->entries[i].value;
+        if (value->kind == VALUE_COMMANDS) {
+            observer_batch_exempt(observer_node(o, m->to), value->crc);
+            check_batch(o, n, &(struct entry) {.value = value}, n->turns);
+        }
+    }
+}
+
+void observer_batch_written(struct observer *o, const struct obs_record *r,
+                            const struct obs_node *n, const struct entry *entry)
+{
+    /* P6 obliges a proposer to repeat what the slot held under an earlier ballot. */
+    const struct obs_record *other = observer_place_find(o, entry->index)->records;
+    for (; other != NULL; other = other->next) {
+        if (other->valued && other->crc == r->crc && other->epoch < r->epoch) {
+            return;
+        }
+    }
+    /* In Raft, the leader is the first to write an entry. */
+    const struct obs_node *proposer = is_raft(o) ? n : r->proposer;
+    if (proposer != NULL && map_get(&proposer->exempt, r->crc) == NULL) {
+        check_batch(o, proposer, entry, is_raft(o) ? n->turns : r->turn);
+    }
+}
