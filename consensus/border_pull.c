@@ -120,9 +120,7 @@ void border_announce(struct consensus *c)
         for (uint32_t i = 0; i < then.members.count; i++) {
             struct border_peer *peer = peer_of(c, then.members.ids[i]);
             if (peer->id != c->engine->options.self && peer->tell_us == 0 && !peer->stream.open) {
-                if (peer->stream.flow.count == 0) { /* or what is in flight would be sent again */
-                    peer_reset(c, peer, b->count - 1);
-                }
+                peer_reset(c, peer, b->count - 1);
                 tell(c, peer);
             }
         }
@@ -150,7 +148,7 @@ struct pull_progress engine_pull_progress(const struct engine *e, uint32_t node)
         return (struct pull_progress){0};
     }
     const struct pull_stream *s = &b->peers[place].stream;
-    return (struct pull_progress){.open = s->open, .sent = s->sent, .flying = s->flow.count > 0};
+    return (struct pull_progress){.open = s->open, .sent = s->sent};
 }
 
 static void stream_close(struct consensus *c, struct pull_stream *s)

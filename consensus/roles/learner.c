@@ -174,11 +174,8 @@ void learner_on_learn(struct engine *e, const struct message *m)
     reply->pos.index = m->pos.index;
     reply->commit = log_commit(e->log);
     reply->ctx = m->ctx;
-    /* N1: what a pull is bringing to the asker is not sent a second time. */
-    struct pull_progress pull = engine_pull_progress(e, m->from);
-    bool withheld = m->reject || (pull.flying && pull.sent >= m->pos.index);
-    reply->reject = withheld && first != NULL && first->state == SLOT_CHOSEN;
-    if (!withheld) {
+    reply->reject = m->reject && first != NULL && first->state == SLOT_CHOSEN;
+    if (!m->reject) {
         reply_from_memory(e, m, reply);
     }
     engine_send_now(e, reply);
@@ -189,7 +186,6 @@ void learner_on_learn_reply(struct learner *n, struct engine *e, const struct me
     int rank = membership_rank(&e->options.members, m->from);
     ASSERT(rank >= 0);
     learner_note_commit(n, e, m);
-    n->unanswered &= ~(UINT64_C(1) << rank);
     uint64_t before = log_commit(e->log);
     for (uint32_t k = 0; k < m->entries_count; k++) {
         learner_choose(n, e, &m->entries[k]);
@@ -249,16 +245,14 @@ static uint64_t last_missing(const struct learner *n, const struct engine *e)
     return last;
 }
 
-/* Lowers the end of a question over the slots whose values this node has. Later values that were
- * accepted under a newer ballot than anything in the first slot are probably the chosen ones, and a
- * notice will say so. */
+/* Lowers the end of a question over the slots whose values this node has. If the first slot is
+ * empty, later accepted values are probably the chosen ones, and a notice will say so. */
 static uint64_t without_held(const struct log *l, uint64_t last)
 {
     uint64_t first = log_commit(l) + 1;
     const struct slot *s = log_slot(l, first);
-    uint64_t stale = s == NULL || s->state == SLOT_EMPTY ? 0 : s->epoch;
-    while (last > first && (s = log_slot(l, last)) != NULL &&
-           (s->state == SLOT_CHOSEN || (s->state == SLOT_ACCEPTED && s->epoch > stale))) {
+    uint8_t held = s == NULL || s->state == SLOT_EMPTY ? SLOT_ACCEPTED : SLOT_CHOSEN;
+    while (last > first && (s = log_slot(l, last)) != NULL && s->state >= held) {
         last--;
     }
     return last;
@@ -308,7 +302,6 @@ static void ask(struct learner *n, struct engine *e, int prefer)
 {
     uint64_t last = last_missing(n, e);
     n->tried |= n->asked; /* no answer in time */
-    n->unanswered |= n->asked;
     n->asked = 0;
     if (last < n->watch_index || engine_pulls(e) || e->now_us < n->pull_us) {
         n->ask_us = e->now_us + u64_max(e->options.heartbeat_us / 4, 1);
@@ -326,8 +319,7 @@ static void ask(struct learner *n, struct engine *e, int prefer)
     n->asked_last = without_held(e->log, u64_min(last, n->peer_commit[rank]));
     n->asked_us = e->now_us;
     engine_mark(e, MARK_LEARN_ASKED);
-    /* N1: a peer that may yet answer an earlier question gets only a probe. */
-    send_question(n, e, (uint32_t) rank, (n->unanswered & n->asked) != 0);
+    send_question(n, e, (uint32_t) rank, false);
 }
 
 /* Notes which slots have been known as chosen for longer than the pause between two heartbeats. */

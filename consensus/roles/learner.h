@@ -27,7 +27,7 @@
  *     PAXOS_LEARN        [pos.index, last] slots asked for; ctx; reject: it is a probe;
  *                        seen: bit k says that slot pos.index + k need not be sent
  *     PAXOS_LEARN_REPLY  pos.index and ctx echoed; entries: chosen ones; commit; reject: values are
- *                        withheld; hint.index = first slot that did not fit, or 0
+ *                        withheld from a probe; hint.index = first slot that did not fit, or 0
  */
 #ifndef SYNOD_CONSENSUS_ROLES_LEARNER_H
 #define SYNOD_CONSENSUS_ROLES_LEARNER_H
@@ -49,8 +49,7 @@ struct learner {
     uint64_t ask_us;       /* when to ask (again) */
     uint64_t tried;        /* bitmap by rank: asked for watch_index in vain */
     uint64_t asked;        /* bit of the rank whose answer is awaited; 0: none */
-    uint64_t unanswered;   /* bitmap by rank: given up on, but its answer may still come */
-    uint64_t question;     /* rises with each new question */
+    uint64_t question;     /* rises with each question that is no probe */
     uint64_t asked_first;  /* the slots of that question, and when it was sent */
     uint64_t asked_last;
     uint64_t asked_us;

@@ -17,13 +17,10 @@ static void draw_flood(struct swarm *w)
 {
     struct scenario *s = w->s;
     uint64_t *o = s->options;
-    /* Around a change of the leader, nodes may send a whole burst twice. Where N1 is judged, a
-     * burst therefore stays within what that property tolerates. */
-    const bool heavy = scenario_reorders(s, NULL) || s->nodes == 1;
-    const uint64_t value = heavy && swarm_chance(w, 75) ? swarm_draw(w, 1 << 14, 40000)
-                                                        : swarm_magnitude(w, 16, 1 << 12);
+    const uint64_t value =
+        swarm_chance(w, 75) ? swarm_draw(w, 1 << 14, 40000) : swarm_magnitude(w, 16, 1 << 12);
     const uint64_t bursts = swarm_magnitude(w, 2, 16);
-    const uint64_t puts = u64_min(FLOOD_PUTS, (heavy ? FLOOD_BYTES : bursts << 14) / value);
+    const uint64_t puts = u64_min(FLOOD_PUTS, FLOOD_BYTES / value);
     o[OPTION_FLOOD_VALUE] = value;
     o[OPTION_FLOOD_CONNECTIONS] = swarm_draw(w, 1, 4);
     o[OPTION_FLOOD] = puts / bursts / o[OPTION_FLOOD_CONNECTIONS];

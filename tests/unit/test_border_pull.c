@@ -276,18 +276,6 @@ TEST(test_border_giver_probes_by_timer_and_sends_again_only_in_a_new_stream)
     assert_int_equal(sent(PULL_REPLY, 3)->entries_count, 2);
 }
 
-/* N1: the stream has reached its end, but nothing of it is acknowledged yet. */
-TEST(test_border_giver_that_begins_a_configuration_remembers_what_is_in_flight)
-{
-    start_member();
-    open_stream(1, 100);
-    assert_int_equal(sent(PULL_REPLY, 3)->entries_count, 2);
-    tell_of_renewal();
-    assert_non_null(sent(STOP_SIGN, 3));
-    open_stream(1, 100);
-    assert_null(sent(PULL_REPLY, 3));
-}
-
 TEST(test_border_giver_sends_no_further_than_the_taker_grants)
 {
     start_member();
