@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "lab/cmd/cmd.h"
+#include "lab/cmd/cmd_random.h"
 #include "lab/explore/explore.h"
 #include "lab/support/own_engine.h"
 
@@ -68,6 +69,11 @@ static const struct cmd_flag flags[] = {
              "less deeply"},
     {"replay", 0, FLAG_TEXT, "PATH",
      .help = "show the steps and states of a path that a violation printed"},
+    {"random", .help = "try many random runs instead; also works with your own engine"},
+    CMD_NUMBER("seed", 0, 0, INT64_MAX, "with --random: the seed of the first run (1)"),
+    CMD_NUMBER("runs", 0, 1, INT64_MAX,
+               "with --random: at most N runs per engine (as many as fit into "
+               HELP_NUMBER(RANDOM_DEFAULT_SECONDS) " seconds)"),
     {0},
 };
 
@@ -176,7 +182,7 @@ static int replay(const char *code, struct buf *error)
     return red ? CMD_RED : CMD_GREEN;
 }
 
-static int run(const struct cmd_args *args, struct buf *error)
+static int run_exhaustive(const struct cmd_args *args, struct buf *error)
 {
     const struct engine_ops *engines[ENGINES_MAX];
     uint32_t count = 0;
@@ -228,8 +234,8 @@ static int run(const struct cmd_args *args, struct buf *error)
     for (uint32_t i = 0; i < count + nexts_count; i++) {
         const struct engine_ops *engine = i < count ? engines[i] : nexts[i - count];
         if (own_engine_is(engine)) {
-            return cmd_wrong(error, "the explorer cannot read the state of %s; run: make contract "
-                                    "ENGINE=%s",
+            return cmd_wrong(error, "the explorer cannot read the state of %s; add --random, or "
+                                    "run: make contract ENGINE=%s",
                              engine_name(engine), engine_name(engine));
         }
     }
@@ -250,16 +256,49 @@ static int run(const struct cmd_args *args, struct buf *error)
     return result == CMD_GREEN && cmd_interrupts() > 0 ? CMD_INTERRUPTED : result;
 }
 
+static int run_random(const struct cmd_args *args, struct buf *error)
+{
+    const struct engine_ops *engines[ENGINES_MAX];
+    uint32_t count = 0;
+    int result = cmd_engines(cmd_text(args, "engine"), engines, ENGINES_MAX, &count, error);
+    cmd_catch_interrupts();
+    for (uint32_t i = 0; i < count && result == CMD_GREEN && cmd_interrupts() == 0; i++) {
+        result = cmd_random(args, engines[i], error);
+    }
+    return result == CMD_GREEN && cmd_interrupts() > 0 ? CMD_INTERRUPTED : result;
+}
+
+static int run(const struct cmd_args *args, struct buf *error)
+{
+    bool at_random = cmd_given(args, "random");
+    bool for_random = false; /* The flags of the random search end the table. */
+    for (const struct cmd_flag *f = flags; f->name != NULL; f++) {
+        bool for_both = strcmp(f->name, "engine") == 0 || strcmp(f->name, "seconds") == 0;
+        for_random = for_random || strcmp(f->name, "random") == 0;
+        if (cmd_given(args, f->name) && !for_both && for_random != at_random) {
+            return cmd_wrong(error, "--%s %s", f->name,
+                             at_random ? "does not go with --random, where each seed draws its own run"
+                                       : "needs --random");
+        }
+    }
+    return at_random ? run_random(args, error) : run_exhaustive(args, error);
+}
+
 const struct cmd cmd_explore = {
     .name = "explore",
     .about = "model-check every order of events in a very small cluster",
     .usage = "explore [--engine ENGINE|all] [FLAG...]\n"
              "       synod-sim explore --replay PATH\n"
+             "       synod-sim explore --random [--engine ENGINE|all] [--seconds N] [--seed N]\n"
              "\n"
              "Model-checks a small cluster of real engines. Within the budgets, it tries\n"
              "every order of deliveries, losses, disk completions, timeouts, proposals and\n"
              "crashes, and checks the properties in each state. The search is breadth-first,\n"
-             "so the first violation has a shortest path.\n",
+             "so the first violation has a shortest path.\n"
+             "\n"
+             "With --random, it tries hundreds of much longer runs a second instead, with held\n"
+             "links and disks, crashes, reconfigurations and snapshots. It stops at the first\n"
+             "violation, and prints that run's steps and seed.\n",
     .notes = "Exit codes: 0 no violation; 1 a violation; 2 usage error; 130 interrupted.\n",
     .flags = {flags},
     .run = run,

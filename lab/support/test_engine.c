@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/disk/log/logstore.h"
 
 enum { SLOTS_MAX = 1 << 24 };
 
@@ -145,6 +146,13 @@ static void cut(struct test_engine *e, uint64_t from)
     e->whole = u64_min(e->whole, from - 1);
 }
 
+static void keep_sign(struct test_engine *e, const struct stop_sign *sign)
+{
+    ASSERT(e->signs_count < ARRAY_SIZE(e->signs));
+    e->signs[e->signs_count++] = *sign;
+    (void) value_ref(sign->value);
+}
+
 static void write_down(struct test_engine *e, const struct log_write *w)
 {
     e->written.writes++;
@@ -159,9 +167,14 @@ static void write_down(struct test_engine *e, const struct log_write *w)
         slot_at(e, w->promises[i].index)->promised = w->promises[i].ballot;
     }
     if (w->stop_sign != NULL) {
-        ASSERT(e->signs_count < ARRAY_SIZE(e->signs));
-        e->signs[e->signs_count] = *w->stop_sign;
-        (void) value_ref(e->signs[e->signs_count++].value);
+        keep_sign(e, w->stop_sign);
+    }
+    if (w->snapshot != NULL) {
+        for (uint32_t i = 0; i < w->snapshot->signs_count; i++) {
+            keep_sign(e, &w->snapshot->signs[i]);
+        }
+        e->state = w->snapshot->pos;
+        e->trimmed = w->snapshot->pos;
     }
     if (w->hard_set) {
         e->hard = w->hard;
@@ -215,7 +228,7 @@ static void load_done(struct test_engine *e)
     for (uint64_t i = load.first; i <= load.last && count < ARRAY_SIZE(entries); i++) {
         const struct entry entry = test_engine_slot(e, i).entry;
         bytes += entry.value == NULL ? 0 : entry.value->bytes.size;
-        if (entry.value == NULL || (count > 0 && bytes > load.bytes_max)) {
+        if (entry.value == NULL || i <= e->trimmed.index || (count > 0 && bytes > load.bytes_max)) {
             break;
         }
         entries[count++] = entry;
@@ -229,9 +242,15 @@ uint64_t test_engine_disk_due(const struct test_engine *e)
     return first_load(e) == NULL ? write_us : u64_min(write_us, first_load(e)->at_us);
 }
 
+const struct log_write *test_engine_due_write(const struct test_engine *e)
+{
+    const struct write_job *job = first_write(e);
+    return job != NULL && !e->held && job->at_us == test_engine_disk_due(e) ? job->write : NULL;
+}
+
 void test_engine_disk_done(struct test_engine *e)
 {
-    if (first_write(e) != NULL && !e->held && first_write(e)->at_us == test_engine_disk_due(e)) {
+    if (test_engine_due_write(e) != NULL) {
         write_done(e);
     } else {
         load_done(e);
@@ -249,14 +268,13 @@ uint32_t test_engine_writes(const struct test_engine *e)
 
 /* Life. */
 
-void test_engine_start(struct test_engine *e)
+void test_engine_recover(struct test_engine *e, struct logstore_recovery *ret_found)
 {
-    ASSERT(e->consensus == NULL);
     struct entry *entries = xcalloc(e->slots_count + 1, sizeof *entries);
     struct slot_promise *promises = xcalloc(e->slots_count + 1, sizeof *promises);
     uint32_t count = 0;
     uint32_t promises_count = 0;
-    for (uint64_t i = 1; i < e->slots_count; i++) {
+    for (uint64_t i = e->trimmed.index + 1; i < e->slots_count; i++) {
         if (e->slots[i].entry.value != NULL) {
             entries[count++] = e->slots[i].entry;
         }
@@ -264,11 +282,31 @@ void test_engine_start(struct test_engine *e)
             promises[promises_count++] = (struct slot_promise){i, e->slots[i].promised};
         }
     }
-    e->log = log_new(e->memory_max, e->slots_max, (struct log_pos){0, 0});
-    int err = log_restore(e->log, entries, count, promises, promises_count, e->hard.commit);
+    *ret_found = (struct logstore_recovery){
+        .signs = e->signs,
+        .signs_count = e->signs_count,
+        .hard = e->hard,
+        .trimmed = e->trimmed,
+        .last = count == 0 ? e->trimmed.index : entries[count - 1].index,
+        .entries = entries,
+        .entries_count = count,
+        .promises = promises,
+        .promises_count = promises_count,
+    };
+}
+
+void test_engine_start(struct test_engine *e)
+{
+    ASSERT(e->consensus == NULL);
+    struct logstore_recovery found;
+    test_engine_recover(e, &found);
+    e->log = log_new(e->memory_max, e->slots_max, e->trimmed);
+    int err = log_restore(e->log, found.entries, found.entries_count, found.promises,
+                          found.promises_count, u64_max(e->hard.commit, e->state.index));
     ASSERT(err == OK);
-    free(entries);
-    free(promises);
+    log_apply_to(e->log, e->state.index);
+    free(found.entries);
+    free(found.promises);
     e->options.lineage.signs = e->signs;
     e->options.lineage.count = e->signs_count;
     err = consensus_new(e->ops, &e->options, &e->hard, e->log, &e->consensus);

@@ -12,6 +12,8 @@
 
 enum { TEST_SIGNS_MAX = 16 };
 
+struct logstore_recovery;
+
 /* What the disk holds of a slot. entry.value NULL: no entry. */
 struct test_slot {
     struct entry entry;
@@ -54,6 +56,8 @@ struct test_engine {
     uint64_t slots_count;
     uint64_t last;  /* highest entry */
     uint64_t whole; /* no gap up to here */
+    struct log_pos state;   /* what the durable state machine has applied; the caller may raise it */
+    struct log_pos trimmed; /* the slots up to here count as gone; the caller may raise it */
     struct test_written written;
 };
 
@@ -68,6 +72,9 @@ void test_engine_release(struct test_engine *e);
 void test_engine_put(struct test_engine *e, const struct entry *entry);
 struct test_slot test_engine_slot(const struct test_engine *e, uint64_t index);
 
+/* What a start would find. The caller frees `entries` and `promises`; all else is borrowed. */
+void test_engine_recover(struct test_engine *e, struct logstore_recovery *ret_found);
+
 /* Starts from what the disk holds. A crash loses what is not durable, and all messages. */
 void test_engine_start(struct test_engine *e);
 void test_engine_crash(struct test_engine *e);
@@ -78,6 +85,9 @@ void test_engine_crash(struct test_engine *e);
 void test_engine_take(struct test_engine *e, struct ready *ret_ready);
 uint64_t test_engine_disk_due(const struct test_engine *e);
 void test_engine_disk_done(struct test_engine *e);
+
+/* The write that test_engine_disk_done would complete, or NULL if it would complete a load. */
+const struct log_write *test_engine_due_write(const struct test_engine *e);
 
 /* How many writes are on their way to the disk. */
 uint32_t test_engine_writes(const struct test_engine *e);

@@ -12,6 +12,8 @@ import threading
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PATCHES = os.path.join(TOP, "tests", "mutants")
 ENGINES = ["raft", "multipaxos", "paxos"]
+LIVENESS = {"D10", "N1", "P12", "R11", "R12"}
+RANDOM_BATCH = 500
 BUILD_SECONDS = 1200
 building = threading.Lock()
 
@@ -43,7 +45,7 @@ def make(*words):
 class Mutant:
     """A patch and its head: lines `word: text` up to the first empty one."""
 
-    def __init__(self, name):
+    def __init__(self, name, random=False):
         self.path = path = os.path.join(PATCHES, f"{name}.patch")
         self.name = name
         with open(path, encoding="utf-8") as file:
@@ -55,7 +57,8 @@ class Mutant:
             sys.exit(f"mutants: {path}: the header lacks {', '.join(sorted(missing))}")
         self.rule = fields["rule"]
         self.property = fields["property"]
-        self.test, *self.environment = shlex.split(fields.get("test", "")) or [None]
+        self.test, *self.environment = shlex.split("" if random else fields.get("test", "")) or [None]
+        self.random = random
         self.scenario = fields.get("scenario")
         self.folder = os.path.join(TOP, "build", "mutants", name)
         self.by_pytest = (self.test or "").endswith(".py")
@@ -66,12 +69,17 @@ class Mutant:
         if set(self.engines) - set(ENGINES):
             sys.exit(f"mutants: {path}: engines: {fields['engines']}: use {', '.join(ENGINES)} or all")
 
+    def breaks_engine_safety(self) -> bool:
+        return self.property not in LIVENESS and any(file.startswith("consensus/") for file in self.files)
+
     def build(self):
         return make(self.program, f"MUTANT_TEST={self.main or ''}")
 
     def find(self, start, seeds, seconds):
         """Returns (red or None, runs): the first red run as the sweep's JSON gives it. Its seed is "?"
         if there is no verdict; that of a scenario is the file, and comes with an engine."""
+        if self.random:
+            return self.search(start, seconds)
         if self.by_pytest:
             program = os.path.join(TOP, self.program)
             code, text = run(["env", f"SYNOD={program}", "pytest", "-x", self.test, *self.environment], seconds)
@@ -82,6 +90,23 @@ class Mutant:
             red = {"property": self.property, "text": text[-400:], "seed": "?" if code == 124 else self.test}
             return red if code != 0 else None, 1
         return self.play(seconds) if self.scenario else self.sweep(start, seeds, seconds)
+
+    def search(self, start: int, seconds: float) -> tuple[dict[str, str] | None, int]:
+        """The engines take turns, until a run is red or they have used so much CPU time."""
+        runs = 0
+        while seconds > 0:
+            code, text = run([self.program, "explore", "--random", "--engine", ",".join(self.engines),
+                              "--seed", str(start), "--runs", str(RANDOM_BATCH)], BUILD_SECONDS)
+            for count, cpu in re.findall(r"(\d+) green runs .* in ([\d.]+) s", text):
+                runs += int(count)
+                seconds -= float(cpu)
+            if code != 0:
+                red = re.search(r"^VIOLATION in seed (\d+).*?: (([A-Z]\d+)?.*)\n.*--engine (\w+)", text, re.M)
+                if red is None:
+                    return {"property": "", "text": text[-200:], "seed": "?"}, runs
+                return {"property": red[3], "text": red[2], "seed": f"{red[4]}:{red[1]}"}, runs + 1
+            start += RANDOM_BATCH
+        return None, runs
 
     def sweep(self, start, seeds, seconds):
         result = os.path.join(self.folder, "sweep.json")

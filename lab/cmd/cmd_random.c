@@ -1,0 +1,91 @@
+/*
+ * cmd_random.c - see cmd_random.h.
+ *
+ * The runs happen in child processes, so that a failed assertion or an endless loop is a red run
+ * too. A red run is then repeated to print its steps.
+ */
+#include "lab/cmd/cmd_random.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "lab/cmd/trial.h"
+#include "lab/random/random_run.h"
+
+enum { SECOND_US = 1000000, BATCH_US = SECOND_US / 4, BATCH_LIMIT_S = 60 };
+
+/* The child processes share it with their parent. */
+struct search {
+    const struct engine_ops *engine;
+    uint64_t seed; /* The run that comes next, or the one that was red. */
+    uint64_t runs_max;
+    struct random_result result;
+    struct run_result verdict;
+};
+
+static void run_batch(void *ctx, struct run_result *ret_verdict)
+{
+    struct search *s = ctx;
+    uint64_t end_us = cmd_now_us() + BATCH_US;
+    for (; s->result.runs < s->runs_max && cmd_now_us() < end_us; s->seed++) {
+        if (!random_run(s->engine, s->seed, NULL, &s->result)) {
+            ret_verdict->red = true;
+            return;
+        }
+    }
+}
+
+static void print_steps(void *ctx, struct run_result *ret_verdict)
+{
+    const struct search *s = ctx;
+    ret_verdict->red = !random_run(s->engine, s->seed, stdout, &(struct random_result) {0});
+}
+
+static void print_summary(const struct search *s, uint64_t first, uint64_t cpu_us)
+{
+    const struct random_result *r = &s->result;
+    const char *name = engine_name(s->engine);
+    printf("%s: %" PRIu64 " green runs from seed %" PRIu64 ", in %.1f s of CPU time\n", name, s->seed - first, first, (double) cpu_us / SECOND_US);
+    printf("  %" PRIu64 " steps, %" PRIu64 " commits, %" PRIu64 " reads, %" PRIu64 " elections won, %" PRIu64 " configurations entered, %" PRIu64 " snapshots\n",
+           r->steps, r->commits, r->events[TRACE_READ_READY], r->events[TRACE_BECAME_LEADER], r->events[TRACE_BEGIN], r->events[TRACE_INSTALL]);
+    if (s->verdict.red) {
+        printf("\nVIOLATION in seed %" PRIu64 ", whose steps are above: %s\n", s->seed, r->violation[0] != '\0' ? r->violation : s->verdict.text);
+        printf("%s explore --random --engine %s --seed %" PRIu64 " --runs 1\n", cmd_program(), name, s->seed);
+    }
+    (void) fflush(stdout); /* Otherwise the next child would print it again. */
+}
+
+int cmd_random(const struct cmd_args *args, const struct engine_ops *engine, struct buf *error)
+{
+    uint64_t first = cmd_number(args, "seed", 1);
+    uint64_t seconds = cmd_number(args, "seconds", cmd_given(args, "runs") ? UINT32_MAX : RANDOM_DEFAULT_SECONDS);
+    uint64_t end_us = cmd_now_us() + seconds * SECOND_US;
+    struct search *s = pool_slots(1, sizeof *s);
+    if (s == NULL) {
+        return cmd_wrong(error, "cannot start a process: %s", strerror(errno));
+    }
+    s->engine = engine;
+    s->seed = first;
+    s->runs_max = cmd_number(args, "runs", UINT64_MAX);
+    struct trial trial = {.execute = run_batch, .ctx = s, .limit_s = BATCH_LIMIT_S};
+    uint64_t cpu_us = 0;
+    int result;
+    do {
+        result = trial_run(&trial, &s->verdict, error);
+        cpu_us += trial.cpu_us;
+    } while (result == OK && !s->verdict.red && s->result.runs < s->runs_max && cmd_now_us() < end_us && cmd_interrupts() == 0);
+    if (result == OK && s->verdict.red) {
+        struct run_result again;
+        trial.execute = print_steps;
+        trial.echo = true;
+        result = trial_run(&trial, &again, error);
+    }
+    if (result == OK) {
+        print_summary(s, first, cpu_us);
+        result = s->verdict.red ? CMD_RED : CMD_GREEN;
+    }
+    pool_slots_free(s, 1, sizeof *s);
+    return result;
+}

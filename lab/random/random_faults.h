@@ -1,0 +1,26 @@
+/* random_faults.h - the faults and the operator's actions of the random search. */
+#ifndef SYNOD_LAB_RANDOM_RANDOM_FAULTS_H
+#define SYNOD_LAB_RANDOM_RANDOM_FAULTS_H
+
+#include "lab/random/random_world.h"
+
+enum { RANDOM_FAULT_KINDS = 16 };
+
+struct random_faults {
+    uint32_t weights[RANDOM_FAULT_KINDS];
+    bool reconfigures; /* Reconfigurations are frequent enough for a new node to join. */
+};
+
+/* Draws the weights of one run. */
+void random_faults_init(struct random_faults *f, struct random_world *w);
+
+/* Draws one fault, and carries it out. */
+void random_faults_strike(const struct random_faults *f, struct random_world *w);
+
+/* Ends all faults of links, disks and state machines. */
+void random_heal(struct random_world *w);
+
+/* The first call fetches the state of `source`. The next one installs it, however old it is. */
+void random_snapshot(struct random_world *w, struct random_node *n, struct random_node *source);
+
+#endif

@@ -1,0 +1,182 @@
+/* random_run.c - the settings, the clients and the end of a random run. See random_run.h. */
+#include "lab/random/random_run.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "lab/random/random_faults.h"
+#include "lab/support/entries.h"
+
+enum {
+    STEPS_PER_NODE = 400,
+    COMMITS_MAX = 40,   /* A run that commits this much has too few faults to be worth more time. */
+    UNCOMMITTED_MAX = 6,
+    WEIGHT_STEPS = 128, /* The lanes get new weights after this many steps. */
+    LARGE_BYTES = 4200, /* Some rules of the engines apply only from 4 KiB on. */
+    RECOVERY_TIMEOUTS = 100,
+};
+
+/* The chances are in percent. */
+struct clients {
+    uint32_t write_chance;
+    uint32_t read_chance;
+    uint32_t large_chance;
+    uint64_t calls;
+};
+
+static void start_world(struct random_world *w, const struct engine_ops *engine, bool may_grow)
+{
+    struct test_engine model;
+    struct consensus_options *o = &model.options;
+    test_engine_init(&model, engine, 1, RANDOM_ONE_OF(w, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5));
+    o->election_us = RANDOM_ELECTION_US;
+    o->heartbeat_us = RANDOM_ELECTION_US / RANDOM_ONE_OF(w, 2, 3, 5);
+    o->backoff_min_us = RANDOM_ELECTION_US / 100;
+    if (random_percent(w, 60)) {
+        o->pre_vote = random_percent(w, 30);
+        o->check_quorum = random_percent(w, 20);
+        o->quorum_connected = random_percent(w, 20);
+    }
+    o->message_bytes_max = RANDOM_ONE_OF(w, 1, 100, 1 << 20);
+    o->inflight_max = RANDOM_ONE_OF(w, 1, 2, 4, 64, 64);
+    model.memory_max = RANDOM_ONE_OF(w, 1, 100, 1 << 20, 1 << 20);
+    model.slots_max = RANDOM_ONE_OF(w, 3, 8, 4096, 4096);
+    w->chances.loss = RANDOM_ONE_OF(w, 0, 0, 0, 5, 20);
+    w->chances.duplicate = RANDOM_ONE_OF(w, 0, 0, 10);
+    w->chances.reorder = RANDOM_ONE_OF(w, 0, 0, 50);
+    w->chances.group = RANDOM_ONE_OF(w, 0, 0, 30, 70);
+    w->step_us = RANDOM_ONE_OF(w, 1, 1, 100, 1000);
+    random_say(w, "%u voters, pre_vote %d, check_quorum %d, quorum_connected %d, message_bytes_max %u, "
+               "inflight_max %u; the log keeps %zu bytes and %" PRIu64 " slots in memory",
+               o->members.count, o->pre_vote, o->check_quorum, o->quorum_connected,
+               o->message_bytes_max, o->inflight_max, model.memory_max, model.slots_max);
+    random_world_start(w, &model, o->members.count + (may_grow && random_percent(w, 40)));
+}
+
+static void propose(struct clients *c, struct random_world *w, struct random_node *n)
+{
+    if (!consensus_can_propose(n->engine.consensus)) {
+        return;
+    }
+    struct value *value = value_numbered(++c->calls, random_percent(w, c->large_chance) ? LARGE_BYTES : 8);
+    struct command command;
+    for (size_t cursor = 0; value_next(value, &cursor, &command);) {
+        observer_submit(w->checker, command.tag, command.payload);
+    }
+    random_say(w, "node %u: propose %08" PRIx32, n->id, value->crc);
+    ERR_IGNORE(consensus_propose(random_tick(w, n), value)); /* The tick may have deposed it. */
+    value_unref(value);
+}
+
+static void begin_read(struct clients *c, struct random_world *w, struct random_node *n)
+{
+    random_say(w, "node %u: read", n->id);
+    ERR_IGNORE(consensus_read(random_tick(w, n), ++c->calls)); /* It may know no leader. */
+}
+
+static void draw_weights(struct random_world *w, uint32_t spread)
+{
+    RANDOM_FOR_EACH(w, n) {
+        for (uint32_t i = 0; i < 2 * w->count; i++) {
+            n->lanes[i].weight = 1U << random_below(w, spread);
+        }
+    }
+}
+
+/* Faults and reads are more likely just after an election or a commit, when few nodes know of it. */
+static void run_with_faults(struct clients *c, struct random_world *w, const struct random_faults *faults)
+{
+    uint32_t steps_per_fault = RANDOM_ONE_OF(w, 3, 6, 12, 25) * w->count;
+    uint32_t eventful_chance = RANDOM_ONE_OF(w, 0, 10, 50);
+    uint32_t spread = RANDOM_ONE_OF(w, 1, 4, 10);
+    while (random_green(w) && w->step < STEPS_PER_NODE * w->count && observer_committed(w->checker) < COMMITS_MAX) {
+        if (w->step % WEIGHT_STEPS == 0) {
+            draw_weights(w, spread);
+        }
+        random_world_step(w);
+        bool eventful = w->eventful;
+        w->eventful = false;
+        if (random_green(w) && (random_below(w, steps_per_fault) == 0 || (eventful && random_percent(w, eventful_chance)))) {
+            random_faults_strike(faults, w);
+        }
+        struct random_node *n = random_any(w);
+        if (random_percent(w, c->write_chance) && log_last(n->engine.log) < observer_committed(w->checker) + UNCOMMITTED_MAX) {
+            propose(c, w, n);
+        }
+        if (random_percent(w, eventful ? 10 * c->read_chance : c->read_chance)) {
+            begin_read(c, w, random_any(w));
+        }
+    }
+}
+
+/* Does what clients and replicas would do, and returns a voter that cannot read `goal` yet, or 0. */
+static uint32_t push_towards(struct clients *c, struct random_world *w, uint64_t goal)
+{
+    const struct random_node *newest = w->nodes;
+    uint32_t behind = 0;
+    RANDOM_FOR_EACH(w, n) {
+        newest = n->engine.signs_count > newest->engine.signs_count ? n : newest;
+    }
+    RANDOM_FOR_EACH(w, n) {
+        RANDOM_FOR_EACH(w, source) {
+            if (source->engine.trimmed.index > log_commit(n->engine.log)) {
+                random_snapshot(w, n, source);
+            }
+        }
+        if (observer_committed(w->checker) < goal) {
+            propose(c, w, n);
+        }
+        if (random_votes(newest, n->id) && (n->read_index < goal || n->applied.index < n->read_index)) {
+            behind = n->id;
+            begin_read(c, w, n);
+        }
+        random_settle(w, n);
+    }
+    return behind;
+}
+
+/* R11: without faults, something new is committed, and every voter can read it. */
+static void require_progress(struct clients *c, struct random_world *w)
+{
+    uint64_t goal = observer_committed(w->checker) + 1;
+    uint64_t end_us = w->now_us + RECOVERY_TIMEOUTS * RANDOM_ELECTION_US;
+    random_heal(w);
+    draw_weights(w, 1);
+    w->chances = (struct random_chances) {0};
+    w->step_us = 10;
+    for (uint32_t behind; random_green(w) && (behind = push_towards(c, w, goal)) != 0;) {
+        if (w->now_us >= end_us) {
+            random_fail(w, "R11: node %u cannot read index %" PRIu64 ", %d election timeouts after the last fault", behind, goal, RECOVERY_TIMEOUTS);
+        }
+        uint64_t pause_us = w->now_us + RANDOM_ELECTION_US / 2;
+        while (random_green(w) && w->now_us < pause_us) {
+            random_world_step(w);
+        }
+    }
+}
+
+bool random_run(const struct engine_ops *engine, uint64_t seed, FILE *steps, struct random_result *result)
+{
+    struct random_world *w = xcalloc(1, sizeof *w);
+    struct random_faults faults;
+    struct clients clients = {0};
+    w->result = result;
+    w->steps = steps;
+    rng_init(&w->rng, seed);
+    random_faults_init(&faults, w);
+    clients.write_chance = RANDOM_ONE_OF(w, 2, 5, 15);
+    clients.read_chance = RANDOM_ONE_OF(w, 0, 2, 8);
+    clients.large_chance = RANDOM_ONE_OF(w, 0, 0, 0, 0, 0, 30);
+    start_world(w, engine, faults.reconfigures);
+    run_with_faults(&clients, w, &faults);
+    if (random_percent(w, 25)) {
+        require_progress(&clients, w);
+    }
+    result->runs++;
+    result->steps += w->step;
+    result->commits += observer_committed(w->checker);
+    bool green = random_green(w);
+    random_world_release(w);
+    free(w);
+    return green;
+}

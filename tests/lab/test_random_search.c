@@ -1,0 +1,76 @@
+/* test_random_search.c - fixed seeds of `synod-sim explore --random`, for each engine. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "consensus/engine.h"
+#include "lab/random/random_run.h"
+#include "lab/support/entries.h"
+#include "tests/support/test.h"
+
+enum { RUNS = 2000 };
+
+static const struct engine_ops *engine;
+
+static const char *choose(uint32_t i)
+{
+    engine = engine_at(i);
+    return engine == NULL ? NULL : engine_name(engine);
+}
+TEST_VARIANTS(choose)
+
+TEST(test_random_search_finds_no_violation)
+{
+    struct random_result r = {0};
+    for (uint64_t seed = seed_offset() + 1; r.runs < RUNS; seed++) {
+        if (!random_run(engine, seed, NULL, &r)) {
+            fail_msg("%s\nbuild/synod-sim explore --random --engine %s --seed %" PRIu64 " --runs 1", r.violation, engine_name(engine), seed);
+        }
+    }
+    /* Runs in which little happens would be green too. */
+    assert_true(r.commits > 5 * RUNS);
+    assert_true(r.events[TRACE_READ_READY] > 5 * RUNS);
+    assert_true(r.events[TRACE_BEGIN] > RUNS);
+    assert_true(r.events[TRACE_INSTALL] > RUNS / 10);
+}
+
+TEST(test_random_search_printing_does_not_change_a_run)
+{
+    struct random_result silent = {0};
+    struct random_result printed = {0};
+    char *text = NULL;
+    size_t size = 0;
+    FILE *steps = open_memstream(&text, &size);
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        assert_true(random_run(engine, seed, NULL, &silent));
+        assert_true(random_run(engine, seed, steps, &printed));
+    }
+    assert_int_equal(fclose(steps), 0);
+    assert_memory_equal(&silent, &printed, sizeof silent);
+    assert_non_null(strstr(text, "deliver 1->2 "));
+    free(text);
+}
+
+static int read_locally(struct engine *e, uint64_t ctx)
+{
+    engine_read_done(e, (struct read_state) {ctx, log_commit(e->log), OK});
+    return OK;
+}
+
+static int never_answer(struct engine *e, uint64_t ctx)
+{
+    (void) e, (void) ctx;
+    return OK;
+}
+
+TEST(test_random_search_notices_stale_and_stuck_reads)
+{
+    for (uint32_t stuck = 0; stuck < 2; stuck++) {
+        struct engine_ops broken = *engine;
+        struct random_result r = {0};
+        broken.read = stuck ? never_answer : read_locally;
+        while (random_run(&broken, r.runs, NULL, &r)) {
+            assert_true(r.runs < 100);
+        }
+        assert_memory_equal(r.violation, stuck ? "R11:" : "R9: ", 4);
+    }
+}
