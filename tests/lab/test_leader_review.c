@@ -175,6 +175,13 @@ TEST(test_write_monitor_names_the_nodes_whose_writes_are_stuck)
     }
 }
 
+TEST(test_write_monitor_sees_no_progress_in_batches_whose_clients_have_gone)
+{
+    const char *const lines = "seed 5\nclients 30 keys 1000 rate 30 value 4KiB timeout 1s\n"
+                              "at 4s link 3->1 mtu 1500\nat 4s link 3->2 mtu 1500";
+    assert_int_equal(simulate("raft", 25, lines).stuck, 1U << 3);
+}
+
 TEST(test_failover_follows_a_crash_at_once_but_not_a_power_loss)
 {
     enum { SEEDS = 10 };
