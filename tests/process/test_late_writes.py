@@ -7,6 +7,7 @@ import socket
 import subprocess
 
 import pytest
+
 from console import blocks
 from synod_cluster import OK, PATIENCE, REFUSED, ROOT, Cluster, wait_for
 from synod_sim import SIM
