@@ -5,10 +5,11 @@ import subprocess
 
 import pytest
 
+from cgroups import MIB, LimitedCluster
 from load import BENCH
 from synod_cluster import OK, PATIENCE, Cluster, Skip, wait_for
 
-MIB = 1 << 20
+PATIENT = {"timing": {"request_timeout_ms": "5m"}}
 real_malloc = pytest.mark.skipif(os.environ.get("BUILD") in ("asan", "tsan"), reason="a sanitizer has its own malloc")
 
 
@@ -26,7 +27,7 @@ def start_with_limit(c, limit):
 
 
 def one_node():
-    return Cluster(nodes=1, sections={"timing": {"request_timeout_ms": "5m"}})
+    return Cluster(nodes=1, sections=PATIENT)
 
 
 def fill(c, flags):
@@ -34,12 +35,11 @@ def fill(c, flags):
     subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
 
 
-@real_malloc
 def test_large_puts_stay_within_the_limit():
-    with one_node() as c:
-        start_with_limit(c, 96 * MIB)
+    with LimitedCluster(96 * MIB, nodes=1, sections=PATIENT) as c:
+        c.start()
         fill(c, "--total 1000 --value-size 100000 --clients 16")
-        assert c[1].memory()[1] < 96 * MIB
+        assert c.oom_kills() == 0
         c[1].says("memory is limited to 96 MiB")
 
 

@@ -1,0 +1,84 @@
+"""Nodes under a memory limit that the kernel enforces.
+
+    with LimitedCluster(64 * MIB, nodes=3) as c:
+        c.start()
+        ...
+        assert c.oom_kills() == 0
+
+Each node gets a new child of the test's own cgroup, so the limits of the test still apply. That needs write access, and
+with cgroup v2 a cgroup that passes the memory controller on. Otherwise the test is skipped.
+"""
+
+import contextlib
+import os
+import re
+import tempfile
+from pathlib import Path
+
+from container import remove_cgroup
+from synod_cluster import Cluster, Skip, wait_for
+
+MIB = 1 << 20
+
+
+class MemoryGroup:
+    """A cgroup without swap. Its processes have to end before close()."""
+
+    def __init__(self, limit):
+        if os.environ.get("BUILD") in ("asan", "tsan"):
+            raise Skip("a sanitizer has its own malloc")
+        own = Path("/proc/self/cgroup").read_text()
+        self.v1 = re.search(r"^\d+:memory:(.*)", own, re.M)
+        parent = "/memory" + self.v1[1] if self.v1 else "".join(re.findall("^0::(.*)", own, re.M))
+        self.path = None
+        try:
+            self.path = Path(tempfile.mkdtemp(prefix="synod-test-", dir="/sys/fs/cgroup" + parent))
+            self.set("limit_in_bytes" if self.v1 else "max", limit)
+        except OSError as error:
+            self.close()
+            raise Skip(f"this machine offers no memory cgroup: {error.strerror}") from None
+        with contextlib.suppress(FileNotFoundError):  # the kernel may lack swap
+            self.set("swappiness" if self.v1 else "swap.max", 0)
+
+    def set(self, name, value):
+        with (self.path / f"memory.{name}").open("r+") as file:
+            file.write(str(value))
+
+    def command(self, words):
+        """Returns a command line that runs `words` in this group."""
+        return ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', str(self.path), *words]
+
+    def oom_kills(self):
+        events = (self.path / ("memory.oom_control" if self.v1 else "memory.events")).read_text()
+        return int(re.search(r"^oom_kill (\d+)", events, re.M)[1])
+
+    def close(self):
+        if self.path:
+            wait_for(lambda: remove_cgroup(self.path), "the cgroup to empty")
+
+
+class LimitedCluster(Cluster):
+    """`limit` is the bytes for each node, or {node id: bytes} to limit only some. It holds for every start."""
+
+    def __init__(self, limit, **options):
+        super().__init__(**options)
+        self.groups = {}
+        try:
+            for number, size in (limit if isinstance(limit, dict) else dict.fromkeys(self.ids, limit)).items():
+                self.confine(self[number], MemoryGroup(size))
+        except Skip:
+            self.close()
+            raise
+
+    def confine(self, node, group):
+        self.groups[node.id] = group
+        spawn = node.spawn
+        node.spawn = lambda command, env=None: spawn(group.command(command), env)
+
+    def oom_kills(self):
+        return sum(group.oom_kills() for group in self.groups.values())
+
+    def close(self):
+        super().close()
+        for group in self.groups.values():
+            group.close()
