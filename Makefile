@@ -99,6 +99,7 @@ help:
 	@echo 'make test-long          run both of these, and all other tests that make test leaves out'
 	@echo 'make screenshots        save screenshots of all pages, or of SCENES="live compare", in build/screenshots'
 	@echo 'make asan-test          run the C, simulator, process and fuzz tests under ASan and UBSan'
+	@echo 'make asan-quick         run the part of those that CI runs: unit tests, the fuzz corpus and some real nodes'
 	@echo 'make tsan-test          run the multithreaded tests under ThreadSanitizer'
 	@echo 'make lint [FIX=1]       run the linters on the files added since 1.0.0; FIX=1 also reformats them'
 	@echo 'make lint SINCE=main    lint only the files changed since that branch or commit'

@@ -1,6 +1,6 @@
 # Builds and runs the tests, the fuzz targets and the linters.
 
-.PHONY: check test test-unit test-clients test-pages test-long asan-test tsan-test fuzz soak \
+.PHONY: check test test-unit test-clients test-pages test-long asan-test asan-quick tsan-test fuzz soak \
         contract benches browser screenshots lint portability portability-deps archives \
         test-new-libraries test-deps release-check fresh-seeds fresh-search
 
@@ -132,6 +132,13 @@ test-long: browser
 asan-test: deps
 	@$(SUBMAKE) BUILD=asan check
 	@scripts/run-tests --build asan --only c,sim,process,fuzz
+
+# The part of asan-test that CI has time for. Each fuzz target replays its corpus, and a few mutations.
+SANITIZED_PROCESS := as_etcd bad_input cli etcdctl export_import gateway heal large leases local_cluster \
+                     maintenance snapshot_pipe streams tls
+SANITIZED := tests/unit/ tests/contract/ tests/paper/ tests/fuzz/ $(SANITIZED_PROCESS:%=process/test_%.py)
+asan-quick:
+	@+FUZZ_ITERATIONS=100 $(MAKE) --no-print-directory BUILD=asan test T='$(SANITIZED)'
 
 # The C tests that start threads, and process tests that give each thread of a node some work.
 THREADED_C := contract/test_store_contract contract/test_logstore_contract unit/test_store_leveldb \

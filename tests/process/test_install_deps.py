@@ -43,7 +43,11 @@ def install_deps(manager, *arguments, user=0, present=None, offered="1.51.0"):
         for name in set(TOOLS.split()) - set(scripts):
             Path(folder, name).symlink_to(shutil.which(name))
         done = subprocess.run(
-            [f"{ROOT}/scripts/install-deps", *arguments], env={"PATH": folder}, capture_output=True, text=True, check=False
+            [f"{ROOT}/scripts/install-deps", *arguments],
+            env={"PATH": folder},
+            capture_output=True,
+            text=True,
+            check=False,
         )
     return done.returncode, done.stdout + done.stderr
 

@@ -1,4 +1,4 @@
-"""Neither a rerun nor a skip can hide a failure (docs/internals/testing.md)."""
+"""No rerun, skip or unread log can hide a failure (docs/internals/testing.md)."""
 
 import os
 import shutil
@@ -40,16 +40,14 @@ def test_skip(name):
 """
 
 
-@pytest.fixture(scope="module")
-def lines(tmp_path_factory):
-    """Runs scripts/run-tests in a tree that has only the cases above."""
-    top = tmp_path_factory.mktemp("tree")
+def failed_run(top: Path, cases: str) -> list[str]:
+    """Runs scripts/run-tests in a tree that has only these cases, and returns its lines."""
     subprocess.run(
         ["cp", "--parents", "scripts/run-tests", "tests/conftest.py", "pyproject.toml", top], cwd=ROOT, check=True
     )
     shutil.copytree(Path(ROOT, "tests/support/python"), top / "tests/support/python")
     (top / "tests/process").mkdir()
-    (top / "tests/process/test_it.py").write_text(CASES)
+    (top / "tests/process/test_it.py").write_text(cases)
     (top / "allowed").write_text("# *\n\ntests/process/test_it.py::test_skip[listed] (*)\n")
     env = os.environ | {"ALLOWED_SKIPS": "allowed"}
     result = subprocess.run(
@@ -57,6 +55,20 @@ def lines(tmp_path_factory):
     )
     assert result.returncode == 1, result
     return result.stdout.splitlines()
+
+
+@pytest.fixture(scope="module")
+def lines(tmp_path_factory):
+    return failed_run(tmp_path_factory.mktemp("tree"), CASES)
+
+
+@pytest.mark.parametrize("bug", ["char *volatile p = malloc(1); return p[1];", "volatile int n = 32; return 1 << n;"])
+def test_a_sanitizer_report_fails_the_test_even_if_it_ignores_the_process(tmp_path: Path, bug: str) -> None:
+    (tmp_path / "bug.c").write_text(f"#include <stdlib.h>\nint main(void) {{ {bug} }}\n")
+    if subprocess.run(["cc", "-fsanitize=address,undefined", "bug.c"], cwd=tmp_path, check=False).returncode != 0:
+        pytest.skip("the compiler has no sanitizers")
+    said = failed_run(tmp_path, "import os\ndef test_it(): os.system('./a.out 2>/dev/null')\n")
+    assert said[-1] == "1 passed, 1 failed" and any("SUMMARY: " in line for line in said), said
 
 
 def test_only_a_measured_stall_earns_a_rerun_and_the_summary_counts_it(lines):
