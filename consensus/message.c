@@ -162,11 +162,11 @@ enum message_lane message_lane(const struct message *m)
     case MSG_REPLICA_GOSSIP:
         return (m->ctx & GOSSIP_PING) != 0 ? LANE_BULK : LANE_URGENT;
     case MSG_PAXOS_CHOSEN:
-        return m->hint.index != 0 ? LANE_URGENT : LANE_BULK; /* an early notice: learner.h */
+        return m->early != 0 ? LANE_URGENT : LANE_BULK; /* an early notice: learner.h */
     case MSG_PAXOS_PROMISE:
         return m->entries_count > 0 ? LANE_BULK : LANE_URGENT;
     case MSG_PAXOS_NACK:
-        return m->reject ? LANE_BULK : LANE_URGENT; /* it stands for withheld values: acceptor.h */
+        return m->withheld ? LANE_BULK : LANE_URGENT; /* it follows those values: acceptor.h */
     default:
         return LANE_URGENT;
     }

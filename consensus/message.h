@@ -191,30 +191,52 @@ struct stamp {
 /*
  * Heap object. Fields a type does not use are 0. `entries` holds references to values.
  * The envelope (key, incarnations) is put on and checked by the replica, not by engines.
+ *
+ * The first name in each union is that of the field on the wire. The others say what the field
+ * holds in one type of message. Nodes up to 1.1.0 send 0 for the pace and the cost of accepts.
  */
 struct message {
     struct list_node node;
     uint8_t engine; /* enum engine_id of the sender */
     uint8_t type;   /* enum message_type */
-    bool reject;
+    union {
+        bool reject;
+        bool probe;    /* PAXOS_PREPARE: it is a repetition, and asks for no values. */
+        bool withheld; /* PAXOS_NACK: it refuses nothing, but stands for a probe's values. */
+    };
     uint32_t from;
     /* from == to is legal: "tell me when this is durable"; the replica loops it back */
     uint32_t to;
     struct stamp stamp; /* the sender's configuration when it made the message */
     uint64_t epoch;     /* sender's term, or the ballot the message speaks of */
-    /* entry before `entries`, last entry of a candidate, slot, first slot asked for */
-    struct log_pos pos;
-    uint64_t last;       /* end of a range of slots, match index */
-    uint64_t commit;     /* contiguous chosen prefix the sender knows */
-    struct log_pos hint; /* where to go on after a rejection; higher ballot */
-    uint64_t ctx;        /* read or round identifier, echoed */
+    union {
+        /* entry before `entries`, last entry of a candidate, slot, first slot asked for */
+        struct log_pos pos;
+        uint64_t accept_us; /* Heartbeat of Basic Paxos: how long the sender's accepts take. */
+    };
+    uint64_t last;   /* end of a range of slots, match index */
+    uint64_t commit; /* contiguous chosen prefix the sender knows */
+    union {
+        struct log_pos hint; /* where to go on after a rejection; higher ballot */
+        uint64_t early;      /* PAXOS_CHOSEN: 1 if the notice overtakes the values in flight. */
+    };
+    union {
+        uint64_t ctx;      /* read or round identifier, echoed */
+        uint64_t phase_us; /* Heartbeat of Basic Paxos: how long to wait for a phase, or 0. */
+    };
     /* bitmap by member rank: peers the sender heard from within an election time-out */
     uint64_t seen;
     uint64_t write_age_us; /* how long the sender's disk takes; 0: not long */
-    uint64_t applied;      /* replica gossip: applied, and in hash the state hash at hash_index */
+    union {
+        uint64_t applied; /* replica gossip: applied, and in hash the state hash at hash_index */
+        uint64_t accept_bytes; /* Heartbeat of Basic Paxos: the load during accept_us. */
+    };
     uint64_t hash_index;
     uint64_t hash;
-    uint64_t revision;
+    union {
+        uint64_t revision;
+        uint64_t pace; /* Heartbeat of Basic Paxos: whether the sender proposes or forwards. */
+    };
     struct entry *entries;
     uint32_t entries_count;
     uint32_t entries_capacity;

@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/multipaxos/multipaxos.h"
+#include "consensus/roles/proposer.h"
 #include "consensus/timer_policy.h"
 
 static uint64_t bit_of(int rank)
@@ -57,11 +58,8 @@ static void found_put(struct multipaxos *mp, const struct entry *entry)
     struct mp_candidate *c = &mp->candidate;
     uint32_t at = found_at(c, entry->index);
     if (at < c->found_count && c->found[at].index == entry->index) {
-        if (entry->epoch > c->found[at].epoch) {
+        if (proposer_keep_highest(&c->found[at], entry)) {
             engine_mark(&mp->e, MARK_MULTIPAXOS_VALUE_OF_HIGHER_BALLOT);
-            value_unref(c->found[at].value);
-            c->found[at] = *entry;
-            (void) value_ref(entry->value);
         }
         return;
     }

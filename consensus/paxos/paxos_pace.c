@@ -26,7 +26,8 @@ static bool is_willing(const struct pace *p, const struct engine *e, uint32_t ra
     return (p->willing >> rank & 1) != 0 && reach_heard(e, rank);
 }
 
-int pace_fastest(const struct pace *p, const struct engine *e)
+/* Returns the rank of the peer that has recently delivered values fastest, or -1. */
+static int pace_fastest(const struct pace *p, const struct engine *e)
 {
     int best = -1;
     for (uint32_t rank = 0; rank < e->options.members.count; rank++) {
@@ -103,9 +104,9 @@ void pace_hear(struct pace *p, const struct engine *e, const struct message *m)
     }
     uint64_t bit = UINT64_C(1) << rank;
     if (m->type == MSG_PAXOS_HEARTBEAT) {
-        bool willing = m->revision == PACE_PROPOSES && (m->seen >> e->self_rank & 1) != 0;
+        bool willing = m->pace == PACE_PROPOSES && (m->seen >> e->self_rank & 1) != 0;
         p->willing = willing ? p->willing | bit : p->willing & ~bit;
-        p->peers[rank] = (struct pace_cost) {.us = m->pos.index, .bytes = m->applied};
+        p->peers[rank] = (struct pace_cost) {.us = m->accept_us, .bytes = m->accept_bytes};
     } else if (answers_timed(p, m)) {
         p->answered |= bit;
         if (quorum_reached(&e->options.members, p->answered)) {
@@ -154,11 +155,11 @@ void pace_heartbeat(struct pace *p, const struct engine *e, struct pace_cost ope
     }
     /* An open accept shows that a node has become slower, but never that it is fast. */
     struct pace_cost cost = p->own.us != 0 && open.us > p->own.us ? open : p->own;
-    heartbeat->pos.index = cost.us;
-    heartbeat->applied = cost.bytes;
+    heartbeat->accept_us = cost.us;
+    heartbeat->accept_bytes = cost.bytes;
     if (p->proxy != 0) {
-        heartbeat->revision = PACE_FORWARDS;
+        heartbeat->pace = PACE_FORWARDS;
     } else if (engine_write_lag(e) == 0) {
-        heartbeat->revision = PACE_PROPOSES;
+        heartbeat->pace = PACE_PROPOSES;
     }
 }

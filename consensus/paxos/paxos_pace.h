@@ -9,10 +9,6 @@
  *
  * A node that forwards cannot measure itself, so it tries again after a pause, which doubles while
  * it stays slow. No safety property depends on any of this.
- *
- *     field of a heartbeat   meaning; nodes up to 1.1.0 leave all of them 0
- *     revision               enum pace_state
- *     pos.index, applied     the microseconds and the bytes of struct pace_cost
  */
 #ifndef SYNOD_CONSENSUS_PAXOS_PAXOS_PACE_H
 #define SYNOD_CONSENSUS_PAXOS_PAXOS_PACE_H
@@ -64,8 +60,5 @@ void pace_hear(struct pace *p, const struct engine *e, const struct message *m);
  * waits for its quorum. A node that is not `connected` to a quorum is not slow, but cut off. */
 void pace_heartbeat(struct pace *p, const struct engine *e, struct pace_cost open, bool connected,
                     struct message *heartbeat);
-
-/* The rank of the peer that has recently delivered values fastest, or -1 if none is known. */
-int pace_fastest(const struct pace *p, const struct engine *e);
 
 #endif

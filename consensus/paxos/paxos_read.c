@@ -16,31 +16,32 @@
  *   does not run backwards between nodes.
  *
  * A node out of touch with a quorum also asks a peer that is in touch with one to ask on its
- * behalf (px_proxy). The peer begins a question of its own then, and its answer counts for all who
+ * behalf (a relay). The peer begins a question of its own then, and its answer counts for all who
  * answered it: they were asked later than the read was, so the argument is the same.
  *
  * An answer may name a slot whose accept is not yet durable, or that never gets chosen with what
  * is in it. That only makes the read wait for more than it had to, so answers need no write. The
  * point is always reached: slots up to it that nobody finishes are finished by this node (`want`).
  */
+#include "consensus/paxos/paxos_read.h"
+
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "consensus/paxos/paxos.h"
 
 static struct px_batch *batch_of(struct list_node *node)
 {
     return list_entry(node, struct px_batch, node);
 }
 
-static void batch_end(struct paxos *px, struct px_batch *b, int err)
+static void batch_end(struct px_reads *px, struct px_batch *b, int err)
 {
     for (uint32_t i = 0; i < b->count; i++) {
-        engine_read_done(&px->e, (struct read_state){b->ctxs[i], b->highest, err});
+        engine_read_done(px->e, (struct read_state){b->ctxs[i], b->highest, err});
     }
-    if (err == OK && b->highest > log_commit(px->e.log)) {
-        engine_mark(&px->e, MARK_PAXOS_READ_SAW_UNCHOSEN);
+    if (err == OK && b->highest > log_commit(px->e->log)) {
+        engine_mark(px->e, MARK_PAXOS_READ_SAW_UNCHOSEN);
     }
     if (err == OK) {
         px->want = u64_max(px->want, b->highest);
@@ -50,8 +51,8 @@ static void batch_end(struct paxos *px, struct px_batch *b, int err)
         reply->ctx = b->asked;
         reply->pos.index = b->highest;
         reply->seen = b->yes;
-        reply->commit = log_commit(px->e.log);
-        engine_send_now(&px->e, reply);
+        reply->commit = log_commit(px->e->log);
+        engine_send_now(px->e, reply);
     }
     px->reads_count -= b->peer != 0 ? 1 : b->count;
     list_remove(&b->node);
@@ -59,7 +60,7 @@ static void batch_end(struct paxos *px, struct px_batch *b, int err)
     free(b);
 }
 
-void px_reads_free(struct paxos *px)
+void px_reads_free(struct px_reads *px)
 {
     struct list_node *node;
     while ((node = list_pop_front(&px->batches)) != NULL) {
@@ -68,9 +69,9 @@ void px_reads_free(struct paxos *px)
     }
 }
 
-int px_read(struct paxos *px, uint64_t ctx)
+int px_read(struct px_reads *px, uint64_t ctx)
 {
-    struct engine *e = &px->e;
+    struct engine *e = px->e;
     if (px->reads_count >= e->options.reads_max) {
         return ERR_BUSY;
     }
@@ -90,10 +91,19 @@ int px_read(struct paxos *px, uint64_t ctx)
     return OK;
 }
 
-static void batch_send(struct paxos *px, struct px_batch *b)
+uint64_t px_reads_last_needed(struct px_reads *px, uint64_t known_commit)
 {
-    struct engine *e = &px->e;
-    uint32_t proxy = b->peer != 0 ? 0 : px_proxy(px);
+    const struct log *l = px->e->log;
+    if (px->want > u64_max(log_last(l), known_commit) + log_slots_max(l)) {
+        px->want = 0; /* nobody has used that slot: a peer was wrong */
+    }
+    return u64_max(log_last(l), px->want);
+}
+
+static void batch_send(struct px_reads *px, struct px_batch *b)
+{
+    struct engine *e = px->e;
+    uint32_t proxy = b->peer != 0 ? 0 : forwarding_relay(px->forwarding, e);
     b->resend_us = e->now_us + e->options.resend_us;
     for (uint32_t r = 0; r < e->options.members.count; r++) {
         uint32_t to = e->options.members.ids[r];
@@ -106,24 +116,24 @@ static void batch_send(struct paxos *px, struct px_batch *b)
     }
 }
 
-static void batch_answer(struct paxos *px, struct px_batch *b, int rank, uint64_t highest)
+static void batch_answer(struct px_reads *px, struct px_batch *b, int rank, uint64_t highest)
 {
     b->yes |= UINT64_C(1) << rank;
     b->highest = u64_max(b->highest, highest);
-    if (quorum_reached(&px->e.options.members, b->yes)) {
+    if (quorum_reached(&px->e->options.members, b->yes)) {
         batch_end(px, b, OK);
     }
 }
 
-static void batch_begin(struct paxos *px, struct px_batch *b)
+static void batch_begin(struct px_reads *px, struct px_batch *b)
 {
     b->id = ++px->batch_id;
-    b->yes = UINT64_C(1) << px->e.self_rank;
+    b->yes = UINT64_C(1) << px->e->self_rank;
     batch_send(px, b);
-    batch_answer(px, b, px->e.self_rank, log_last(px->e.log));
+    batch_answer(px, b, px->e->self_rank, log_last(px->e->log));
 }
 
-void px_reads_flush(struct paxos *px)
+void px_reads_flush(struct px_reads *px)
 {
     struct list_node *last = list_last(&px->batches);
     if (last != NULL && batch_of(last)->id == 0) {
@@ -131,16 +141,16 @@ void px_reads_flush(struct paxos *px)
     }
 }
 
-void px_on_read(struct paxos *px, const struct message *m)
+void px_on_read(struct px_reads *px, const struct message *m)
 {
     struct message *reply = message_new(MSG_PAXOS_READ_REPLY, m->from);
     reply->ctx = m->ctx;
-    reply->pos.index = log_last(px->e.log);
-    reply->commit = log_commit(px->e.log);
-    engine_send_now(&px->e, reply);
+    reply->pos.index = log_last(px->e->log);
+    reply->commit = log_commit(px->e->log);
+    engine_send_now(px->e, reply);
 }
 
-static bool asked_already(struct paxos *px, const struct message *m)
+static bool asked_already(struct px_reads *px, const struct message *m)
 {
     LIST_FOR_EACH(&px->batches, node) {
         if (batch_of(node)->peer == m->from && batch_of(node)->asked == m->ctx) {
@@ -151,11 +161,11 @@ static bool asked_already(struct paxos *px, const struct message *m)
 }
 
 /* The sender cannot ask a quorum itself. Not passed on: whoever cannot either leaves it at that. */
-void px_on_read_for(struct paxos *px, const struct message *m)
+void px_on_read_for(struct px_reads *px, const struct message *m)
 {
-    struct engine *e = &px->e;
-    if (m->last == 0 || !px_connected(px) || px->reads_count >= e->options.reads_max ||
-        asked_already(px, m)) {
+    struct engine *e = px->e;
+    if (m->last == 0 || !forwarding_connected(px->forwarding, e) ||
+        px->reads_count >= e->options.reads_max || asked_already(px, m)) {
         return;
     }
     struct px_batch *b = xcalloc(1, sizeof *b);
@@ -167,12 +177,12 @@ void px_on_read_for(struct paxos *px, const struct message *m)
     batch_begin(px, b);
 }
 
-void px_on_read_reply(struct paxos *px, const struct message *m)
+void px_on_read_reply(struct px_reads *px, const struct message *m)
 {
     LIST_FOR_EACH(&px->batches, node) {
         struct px_batch *b = batch_of(node);
         if (b->id != 0 && b->id == m->ctx) {
-            int rank = membership_rank(&px->e.options.members, m->from);
+            int rank = membership_rank(&px->e->options.members, m->from);
             b->yes |= m->seen;
             batch_answer(px, b, rank, m->pos.index);
             return;
@@ -180,9 +190,9 @@ void px_on_read_reply(struct paxos *px, const struct message *m)
     }
 }
 
-void px_reads_tick(struct paxos *px)
+void px_reads_tick(struct px_reads *px)
 {
-    struct engine *e = &px->e;
+    struct engine *e = px->e;
     LIST_FOR_EACH_SAFE(&px->batches, node, after) {
         struct px_batch *b = batch_of(node);
         if (e->now_us - b->asked_us > 4 * e->options.election_us) {
@@ -193,12 +203,13 @@ void px_reads_tick(struct paxos *px)
     }
 }
 
-uint64_t px_reads_deadline(const struct paxos *px)
+uint64_t px_reads_deadline(const struct px_reads *px)
 {
     uint64_t due = UINT64_MAX;
     LIST_FOR_EACH(&px->batches, node) {
         const struct px_batch *b = batch_of(node);
-        due = u64_min(due, u64_min(b->resend_us, b->asked_us + 4 * px->e.options.election_us + 1));
+        uint64_t late_us = b->asked_us + 4 * px->e->options.election_us + 1;
+        due = u64_min(due, u64_min(b->resend_us, late_us));
     }
     return due;
 }

@@ -166,6 +166,16 @@ static int parse_value(const struct cmd_flag *f, struct cli_value *v, struct buf
     return OK;
 }
 
+static bool is_spelled_out(const char *flag, int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        if (strncmp(argv[i], "--", 2) == 0 && strncmp(argv[i] + 2, flag, strlen(flag)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int parse(const struct cmd *c, int argc, char **argv, struct cmd_args *args,
                  struct buf *error)
 {
@@ -180,6 +190,9 @@ static int parse(const struct cmd *c, int argc, char **argv, struct cmd_args *ar
             flags[args->flags_count] =
                 (struct cli_flag){f->name,     f->letter, ours ? FLAG_TEXT : f->kind,
                                   f->argument, NULL,      f->choices};
+            if (f->in_full && !is_spelled_out(f->name, argc, argv)) {
+                flags[args->flags_count].name = "="; /* No word can match this name. */
+            }
             args->flags[args->flags_count++] = f;
         }
     }

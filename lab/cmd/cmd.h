@@ -35,13 +35,14 @@ struct cmd_flag {
     const char *help;
     uint64_t least, most;       /* NUMBER, DURATION */
     const char *const *choices; /* CHOICE: NULL-terminated */
+    bool in_full; /* It cannot be abbreviated, because an older flag has those abbreviations. */
 };
 
 #define CMD_STORE                                                                                  \
     {"store", 0, FLAG_TEXT, "STORE", .help = "with --real: the log's store, segments or leveldb"}
 #define CMD_NUMBER(name, letter, least, most, text)                                                \
     {                                                                                              \
-        name, letter, FLAG_NUMBER, "N", text, least, most, NULL                                    \
+        name, letter, FLAG_NUMBER, "N", text, least, most, NULL, false                             \
     }
 
 struct cmd_args {

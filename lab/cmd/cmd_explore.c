@@ -70,7 +70,8 @@ static const struct cmd_flag flags[] = {
     {"replay", 0, FLAG_TEXT, "PATH",
      .help = "show the steps and states of a path that a violation printed"},
     {"random", .help = "try many random runs instead; also works with your own engine"},
-    CMD_NUMBER("seed", 0, 0, INT64_MAX, "with --random: the seed of the first run (1)"),
+    {"seed", 0, FLAG_NUMBER, "N", "with --random: the seed of the first run (1)", 0, INT64_MAX,
+     .in_full = true},
     CMD_NUMBER("runs", 0, 1, INT64_MAX,
                "with --random: at most N runs per engine (as many as fit into "
                HELP_NUMBER(RANDOM_DEFAULT_SECONDS) " seconds)"),
@@ -277,7 +278,7 @@ static int run(const struct cmd_args *args, struct buf *error)
         for_random = for_random || strcmp(f->name, "random") == 0;
         if (cmd_given(args, f->name) && !for_both && for_random != at_random) {
             return cmd_wrong(error, "--%s %s", f->name,
-                             at_random ? "does not go with --random, where each seed draws its own run"
+                             at_random ? "does not go with --random, where the seed draws the run"
                                        : "needs --random");
         }
     }

@@ -47,12 +47,17 @@ static void print_summary(const struct search *s, uint64_t first, uint64_t cpu_u
 {
     const struct random_result *r = &s->result;
     const char *name = engine_name(s->engine);
-    printf("%s: %" PRIu64 " green runs from seed %" PRIu64 ", in %.1f s of CPU time\n", name, s->seed - first, first, (double) cpu_us / SECOND_US);
-    printf("  %" PRIu64 " steps, %" PRIu64 " commits, %" PRIu64 " reads, %" PRIu64 " elections won, %" PRIu64 " configurations entered, %" PRIu64 " snapshots\n",
-           r->steps, r->commits, r->events[TRACE_READ_READY], r->events[TRACE_BECAME_LEADER], r->events[TRACE_BEGIN], r->events[TRACE_INSTALL]);
+    printf("%s: %" PRIu64 " green runs from seed %" PRIu64 ", in %.1f s of CPU time\n", name,
+           s->seed - first, first, (double) cpu_us / SECOND_US);
+    printf("  %" PRIu64 " steps, %" PRIu64 " commits, %" PRIu64 " reads, %" PRIu64
+           " elections won, %" PRIu64 " configurations entered, %" PRIu64 " snapshots\n",
+           r->steps, r->commits, r->events[TRACE_READ_READY], r->events[TRACE_BECAME_LEADER],
+           r->events[TRACE_BEGIN], r->events[TRACE_INSTALL]);
     if (s->verdict.red) {
-        printf("\nVIOLATION in seed %" PRIu64 ", whose steps are above: %s\n", s->seed, r->violation[0] != '\0' ? r->violation : s->verdict.text);
-        printf("%s explore --random --engine %s --seed %" PRIu64 " --runs 1\n", cmd_program(), name, s->seed);
+        printf("\nVIOLATION in seed %" PRIu64 ", whose steps are above: %s\n", s->seed,
+               r->violation[0] != '\0' ? r->violation : s->verdict.text);
+        printf("%s explore --random --engine %s --seed %" PRIu64 " --runs 1\n", cmd_program(), name,
+               s->seed);
     }
     (void) fflush(stdout); /* Otherwise the next child would print it again. */
 }
@@ -60,7 +65,8 @@ static void print_summary(const struct search *s, uint64_t first, uint64_t cpu_u
 int cmd_random(const struct cmd_args *args, const struct engine_ops *engine, struct buf *error)
 {
     uint64_t first = cmd_number(args, "seed", 1);
-    uint64_t seconds = cmd_number(args, "seconds", cmd_given(args, "runs") ? UINT32_MAX : RANDOM_DEFAULT_SECONDS);
+    uint64_t seconds =
+        cmd_number(args, "seconds", cmd_given(args, "runs") ? UINT32_MAX : RANDOM_DEFAULT_SECONDS);
     uint64_t end_us = cmd_now_us() + seconds * SECOND_US;
     struct search *s = pool_slots(1, sizeof *s);
     if (s == NULL) {
@@ -75,7 +81,8 @@ int cmd_random(const struct cmd_args *args, const struct engine_ops *engine, str
     do {
         result = trial_run(&trial, &s->verdict, error);
         cpu_us += trial.cpu_us;
-    } while (result == OK && !s->verdict.red && s->result.runs < s->runs_max && cmd_now_us() < end_us && cmd_interrupts() == 0);
+    } while (result == OK && !s->verdict.red && s->result.runs < s->runs_max &&
+             cmd_now_us() < end_us && cmd_interrupts() == 0);
     if (result == OK && s->verdict.red) {
         struct run_result again;
         trial.execute = print_steps;

@@ -235,43 +235,49 @@ static void raft_words(struct engine *e, struct ex_words *w)
     ex_words_raw(w, r->peers, members * sizeof r->peers[0]);
 }
 
+static void proposals_words(const struct ex_instance *i, const struct proposals *p,
+                            struct ex_words *w)
+{
+    const uint64_t fixed[] = {p->count, p->queue_count, p->request};
+    ex_words_raw(w, fixed, sizeof fixed);
+    for (uint32_t k = 0; k < p->count; k++) {
+        const struct attempt *a = &p->attempts[k]; /* not whole: its padding is anything */
+        const struct proposer *r = &a->proposer;
+        const uint64_t attempt[] = {a->slot, a->bound, a->unsent, a->probe, a->refused, a->request};
+        const uint64_t timer[] = {a->timer.began_us, a->timer.due_us, a->timer.duels};
+        const uint64_t proposer[] = {r->phase, r->ballot, r->agreed, r->highest.epoch};
+        ex_words_raw(w, attempt, sizeof attempt);
+        ex_words_raw(w, timer, sizeof timer);
+        ex_words_raw(w, proposer, sizeof proposer);
+        ex_word(w, ex_value_number(i->x, a->own));
+        ex_word(w, ex_value_number(i->x, r->highest.value));
+        ex_word(w, ex_value_number(i->x, r->value));
+    }
+    for (uint32_t k = 0; k < p->queue_count; k++) {
+        ex_word(w, ex_value_number(i->x, p->queue[k]));
+    }
+}
+
 static void paxos_words(const struct ex_instance *i, struct ex_words *w)
 {
     const struct paxos *px = container_of(i->c->engine, struct paxos, e);
     struct paxos copy = *px;
-    copy.rounds = NULL;
-    copy.rounds_capacity = 0;
-    copy.queue = NULL;
-    copy.queue_capacity = 0;
-    copy.notices = NULL;
-    copy.notices_capacity = 0;
-    copy.batches = (struct list){{NULL, NULL}};
-    copy.elections = 0;
-    copy.displaced = 0;
-    copy.pace = (struct pace){.proxy = px->pace.proxy}; /* the rest only measures time */
+    ASSERT(px->announcer.count == 0); /* the output has been taken */
+    copy.announcer = (struct announcer){0};
+    copy.proposals = (struct proposals){0};
+    copy.contention = (struct contention){.phase_us = px->contention.phase_us};
+    copy.reads.e = NULL;
+    copy.reads.forwarding = NULL;
+    copy.reads.batches = (struct list){{NULL, NULL}};
+    /* The rest of the pace only measures time. */
+    copy.forwarding.pace = (struct pace){.proxy = px->forwarding.pace.proxy};
     size_t rest = offsetof(struct paxos, accepts) + sizeof copy.accepts;
     ex_words_raw(w, (const uint8_t *) &copy + sizeof copy.e,
                  offsetof(struct paxos, accepts) - sizeof copy.e);
     ex_words_raw(w, (const uint8_t *) &copy + rest, sizeof copy - rest);
     accepts_words(i, &px->accepts, w);
-    for (uint32_t k = 0; k < px->rounds_count; k++) {
-        struct px_round round = *px->rounds[k];
-        ex_word(w, ex_value_number(i->x, round.found));
-        ex_word(w, ex_value_number(i->x, round.own));
-        ex_word(w, ex_value_number(i->x, round.value));
-        round.found = NULL;
-        round.own = NULL;
-        round.value = NULL;
-        round.load_bytes = 0;
-        ex_words_raw(w, &round, sizeof round);
-    }
-    for (uint32_t k = 0; k < px->queue_count; k++) {
-        ex_word(w, ex_value_number(i->x, px->queue[k]));
-    }
-    for (uint32_t k = 0; k < px->notices_count; k++) {
-        ex_words_raw(w, &px->notices[k], sizeof px->notices[k]);
-    }
-    LIST_FOR_EACH(&px->batches, node) {
+    proposals_words(i, &px->proposals, w);
+    LIST_FOR_EACH(&px->reads.batches, node) {
         struct px_batch batch = *list_entry(node, struct px_batch, node);
         ex_words_raw(w, batch.ctxs, batch.count * sizeof batch.ctxs[0]);
         batch.node = (struct list_node){NULL, NULL};

@@ -24,16 +24,16 @@ static struct engine *engine_of(const struct consensus *c)
 static uint32_t timers_of_paxos(struct paxos *px, uint64_t *timers[TIMERS_MAX])
 {
     uint32_t count = 0;
-    if (px->hold_us > px->e.now_us) {
-        timers[count++] = &px->hold_us;
+    if (px->picker.pause_us > px->e.now_us) {
+        timers[count++] = &px->picker.pause_us;
     }
-    for (uint32_t i = 0; i < px->rounds_count && count < TIMERS_MAX - 1; i++) {
-        if (px->rounds[i]->phase == PX_BACKOFF) {
-            timers[count++] = &px->rounds[i]->due_us;
+    for (uint32_t i = 0; i < px->proposals.count && count < TIMERS_MAX - 1; i++) {
+        if (px->proposals.attempts[i].proposer.phase == PROPOSER_IDLE) {
+            timers[count++] = &px->proposals.attempts[i].timer.due_us;
         }
     }
-    if (px->watch_index != 0) {
-        timers[count++] = &px->watch_us;
+    if (px->gaps.slot != 0) {
+        timers[count++] = &px->gaps.due_us;
     }
     return count;
 }

@@ -17,7 +17,8 @@ static const char *mode_text(enum random_mode mode)
     return (const char *[]) {"delivers", "holds", "drops"}[mode];
 }
 
-static void set_link(struct random_world *w, struct random_node *a, struct random_node *b, enum random_mode mode)
+static void set_link(struct random_world *w, struct random_node *a, struct random_node *b,
+                     enum random_mode mode)
 {
     bool changes = false;
     for (enum message_lane lane = LANE_URGENT; lane <= LANE_BULK; lane++) {
@@ -76,7 +77,8 @@ static void make_hub(struct random_world *w, struct random_node *hub)
     enum random_mode cut = draw_cut(w);
     RANDOM_FOR_EACH(w, a) {
         for (struct random_node *b = w->nodes; b < a; b++) {
-            set_link(w, b, a, random_percent(w, a == hub || b == hub ? 90 : 35) ? RANDOM_DELIVER : cut);
+            set_link(w, b, a,
+                     random_percent(w, a == hub || b == hub ? 90 : 35) ? RANDOM_DELIVER : cut);
         }
     }
     w->now_us += RANDOM_ELECTION_US;
@@ -92,7 +94,8 @@ static void break_lanes(struct random_world *w, struct random_node *n)
             bool bulk = random_percent(w, 65);
             enum random_mode mode = RANDOM_ONE_OF(w, RANDOM_DELIVER, RANDOM_HOLD, RANDOM_DROP);
             random_lane(to, from, bulk ? LANE_BULK : LANE_URGENT)->mode = mode;
-            random_say(w, "the %s lane %u->%u %s messages", bulk ? "bulk" : "urgent", from, to->id, mode_text(mode));
+            random_say(w, "the %s lane %u->%u %s messages", bulk ? "bulk" : "urgent", from, to->id,
+                       mode_text(mode));
         }
     }
 }
@@ -163,7 +166,8 @@ static void hold_disk(struct random_world *w, struct random_node *n)
     RANDOM_FOR_EACH(w, other) {
         other->engine.held = other == n && !other->engine.held;
     }
-    random_say(w, n->engine.held ? "only the disk of node %u hangs" : "the disk of node %u works", n->id);
+    random_say(w, n->engine.held ? "only the disk of node %u hangs" : "the disk of node %u works",
+               n->id);
 }
 
 static void hold_apply(struct random_world *w, struct random_node *n)
@@ -183,11 +187,15 @@ static void transfer(struct random_world *w, struct random_node *n)
     ERR_IGNORE(consensus_transfer(random_tick(w, n), to)); /* Only a leader can. */
 }
 
-/* A node that waits outside is invited, joins and is promoted. Otherwise a member leaves, or none. */
+/* A node that waits outside is invited, joins and is promoted. Otherwise a member leaves, or none.
+ */
 static struct change draw_change(struct random_world *w, const struct configuration *now)
 {
+    ASSERT(now->members.count > 0);
     uint32_t newest = now->members.count - 1;
-    struct change change = {.id = w->step, .rules = RULES_FORCE, .member = now->members.ids[newest]};
+    struct change change = {.id = w->step,
+                            .rules = RULES_FORCE,
+                            .member = now->members.ids[newest]};
     change.engine = random_percent(w, 25) ? engine_number(engine_at(random_below(w, 3))) : 0;
     if (configuration_id_max(now) < w->count) {
         change.kind = CHANGE_ADD;
@@ -213,15 +221,18 @@ static void reconfigure(struct random_world *w, struct random_node *n)
     uint64_t ready = 0;
     (void) consensus_configuration(random_tick(w, n), n->engine.signs_count, &now);
     for (uint32_t rank = 0; rank < now.members.count; rank++) {
-        ready |= (uint64_t) (w->nodes[now.members.ids[rank] - 1].engine.signs_count >= now.number) << rank;
+        ready |= (uint64_t) (w->nodes[now.members.ids[rank] - 1].engine.signs_count >= now.number)
+                 << rank;
     }
     const struct change change = draw_change(w, &now);
-    if (now.number < CONFIGURATIONS_MAX && change_plan(&now, &change, ready, &next, &report) == OK) {
+    if (now.number < CONFIGURATIONS_MAX &&
+        change_plan(&now, &change, ready, &next, &report) == OK) {
         struct membership voters;
         char text[MEMBERSHIP_TEXT_SIZE];
         configuration_voters(&next, &voters);
-        random_say(w, "node %u: propose configuration %u, with %s and the voters %s", n->id, next.number,
-                   engine_name(engine_by_id(next.engine)), membership_text(&voters, text));
+        random_say(w, "node %u: propose configuration %u, with %s and the voters %s", n->id,
+                   next.number, engine_name(engine_by_id(next.engine)),
+                   membership_text(&voters, text));
         observer_asked(w->checker, &change);
         ERR_IGNORE(consensus_propose_change(n->engine.consensus, &next)); /* It may be refused. */
     }
@@ -234,7 +245,8 @@ static bool installs(const struct random_node *n)
 
 static void flush_state(struct random_world *w, struct random_node *n)
 {
-    if (n->engine.state.index < n->applied.index && n->applied.index <= log_stable(n->engine.log) && !installs(n)) {
+    if (n->engine.state.index < n->applied.index && n->applied.index <= log_stable(n->engine.log) &&
+        !installs(n)) {
         random_say(w, "node %u: write the state as of %" PRIu64, n->id, n->applied.index);
         observer_flushing(w->checker, n->id, n->applied.index);
         observer_flushed(w->checker, n->id, n->applied.index);
@@ -293,15 +305,18 @@ static const struct {
     void (*strike)(struct random_world *w, struct random_node *n);
     uint32_t leader_percent; /* How often it aims at the leader, and not at any node. */
 } kinds[RANDOM_FAULT_KINDS] = {
-    {heal, 0}, {isolate, 25}, {split, 0}, {make_hub, 25}, {break_lanes, 25}, {hold_type, 25}, {jump_clock, 25}, {depose, 100},
-    {misinform, 25}, {crash, 25}, {hold_disk, 25}, {hold_apply, 25}, {transfer, 80}, {reconfigure, 80}, {trim, 25}, {spread_snapshot, 25},
+    {heal, 0},         {isolate, 25},     {split, 0},       {make_hub, 25},
+    {break_lanes, 25}, {hold_type, 25},   {jump_clock, 25}, {depose, 100},
+    {misinform, 25},   {crash, 25},       {hold_disk, 25},  {hold_apply, 25},
+    {transfer, 80},    {reconfigure, 80}, {trim, 25},       {spread_snapshot, 25},
 };
 
 void random_faults_init(struct random_faults *f, struct random_world *w)
 {
     *f = (struct random_faults) {0};
     for (uint32_t i = 0; i < RANDOM_FAULT_KINDS; i++) {
-        f->weights[i] = kinds[i].strike == heal ? RANDOM_ONE_OF(w, 1, 4, WEIGHT_MAX) : RANDOM_ONE_OF(w, 0, 0, 0, 1, 3, WEIGHT_MAX);
+        f->weights[i] = kinds[i].strike == heal ? RANDOM_ONE_OF(w, 1, 4, WEIGHT_MAX)
+                                                : RANDOM_ONE_OF(w, 0, 0, 0, 1, 3, WEIGHT_MAX);
         f->reconfigures |= kinds[i].strike == reconfigure && f->weights[i] > 1;
     }
 }

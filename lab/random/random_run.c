@@ -9,7 +9,7 @@
 
 enum {
     STEPS_PER_NODE = 400,
-    COMMITS_MAX = 40,   /* A run that commits this much has too few faults to be worth more time. */
+    COMMITS_MAX = 40, /* A run that commits this much has too few faults to be worth more time. */
     UNCOMMITTED_MAX = 6,
     WEIGHT_STEPS = 128, /* The lanes get new weights after this many steps. */
     LARGE_BYTES = 4200, /* Some rules of the engines apply only from 4 KiB on. */
@@ -46,10 +46,12 @@ static void start_world(struct random_world *w, const struct engine_ops *engine,
     w->chances.reorder = RANDOM_ONE_OF(w, 0, 0, 50);
     w->chances.group = RANDOM_ONE_OF(w, 0, 0, 30, 70);
     w->step_us = RANDOM_ONE_OF(w, 1, 1, 100, 1000);
-    random_say(w, "%u voters, pre_vote %d, check_quorum %d, quorum_connected %d, message_bytes_max %u, "
-               "inflight_max %u; the log keeps %zu bytes and %" PRIu64 " slots in memory",
-               o->members.count, o->pre_vote, o->check_quorum, o->quorum_connected,
-               o->message_bytes_max, o->inflight_max, model.memory_max, model.slots_max);
+    random_say(
+        w,
+        "%u voters, pre_vote %d, check_quorum %d, quorum_connected %d, message_bytes_max %u, "
+        "inflight_max %u; the log keeps %zu bytes and %" PRIu64 " slots in memory",
+        o->members.count, o->pre_vote, o->check_quorum, o->quorum_connected, o->message_bytes_max,
+        o->inflight_max, model.memory_max, model.slots_max);
     random_world_start(w, &model, o->members.count + (may_grow && random_percent(w, 40)));
 }
 
@@ -58,7 +60,8 @@ static void propose(struct clients *c, struct random_world *w, struct random_nod
     if (!consensus_can_propose(n->engine.consensus)) {
         return;
     }
-    struct value *value = value_numbered(++c->calls, random_percent(w, c->large_chance) ? LARGE_BYTES : 8);
+    struct value *value =
+        value_numbered(++c->calls, random_percent(w, c->large_chance) ? LARGE_BYTES : 8);
     struct command command;
     for (size_t cursor = 0; value_next(value, &cursor, &command);) {
         observer_submit(w->checker, command.tag, command.payload);
@@ -83,24 +86,29 @@ static void draw_weights(struct random_world *w, uint32_t spread)
     }
 }
 
-/* Faults and reads are more likely just after an election or a commit, when few nodes know of it. */
-static void run_with_faults(struct clients *c, struct random_world *w, const struct random_faults *faults)
+/* Faults and reads are more likely just after an election or a commit, when few nodes know of it.
+ */
+static void run_with_faults(struct clients *c, struct random_world *w,
+                            const struct random_faults *faults)
 {
     uint32_t steps_per_fault = RANDOM_ONE_OF(w, 3, 6, 12, 25) * w->count;
     uint32_t eventful_chance = RANDOM_ONE_OF(w, 0, 10, 50);
     uint32_t spread = RANDOM_ONE_OF(w, 1, 4, 10);
-    while (random_green(w) && w->step < STEPS_PER_NODE * w->count && observer_committed(w->checker) < COMMITS_MAX) {
+    while (random_green(w) && w->step < STEPS_PER_NODE * w->count &&
+           observer_committed(w->checker) < COMMITS_MAX) {
         if (w->step % WEIGHT_STEPS == 0) {
             draw_weights(w, spread);
         }
         random_world_step(w);
         bool eventful = w->eventful;
         w->eventful = false;
-        if (random_green(w) && (random_below(w, steps_per_fault) == 0 || (eventful && random_percent(w, eventful_chance)))) {
+        if (random_green(w) && (random_below(w, steps_per_fault) == 0 ||
+                                (eventful && random_percent(w, eventful_chance)))) {
             random_faults_strike(faults, w);
         }
         struct random_node *n = random_any(w);
-        if (random_percent(w, c->write_chance) && log_last(n->engine.log) < observer_committed(w->checker) + UNCOMMITTED_MAX) {
+        if (random_percent(w, c->write_chance) &&
+            log_last(n->engine.log) < observer_committed(w->checker) + UNCOMMITTED_MAX) {
             propose(c, w, n);
         }
         if (random_percent(w, eventful ? 10 * c->read_chance : c->read_chance)) {
@@ -109,7 +117,8 @@ static void run_with_faults(struct clients *c, struct random_world *w, const str
     }
 }
 
-/* Does what clients and replicas would do, and returns a voter that cannot read `goal` yet, or 0. */
+/* Does what clients and replicas would do, and returns a voter that cannot read `goal` yet, or 0.
+ */
 static uint32_t push_towards(struct clients *c, struct random_world *w, uint64_t goal)
 {
     const struct random_node *newest = w->nodes;
@@ -126,7 +135,8 @@ static uint32_t push_towards(struct clients *c, struct random_world *w, uint64_t
         if (observer_committed(w->checker) < goal) {
             propose(c, w, n);
         }
-        if (random_votes(newest, n->id) && (n->read_index < goal || n->applied.index < n->read_index)) {
+        if (random_votes(newest, n->id) &&
+            (n->read_index < goal || n->applied.index < n->read_index)) {
             behind = n->id;
             begin_read(c, w, n);
         }
@@ -146,7 +156,10 @@ static void require_progress(struct clients *c, struct random_world *w)
     w->step_us = 10;
     for (uint32_t behind; random_green(w) && (behind = push_towards(c, w, goal)) != 0;) {
         if (w->now_us >= end_us) {
-            random_fail(w, "R11: node %u cannot read index %" PRIu64 ", %d election timeouts after the last fault", behind, goal, RECOVERY_TIMEOUTS);
+            random_fail(w,
+                        "R11: node %u cannot read index %" PRIu64
+                        ", %d election timeouts after the last fault",
+                        behind, goal, RECOVERY_TIMEOUTS);
         }
         uint64_t pause_us = w->now_us + RANDOM_ELECTION_US / 2;
         while (random_green(w) && w->now_us < pause_us) {
@@ -155,7 +168,8 @@ static void require_progress(struct clients *c, struct random_world *w)
     }
 }
 
-bool random_run(const struct engine_ops *engine, uint64_t seed, FILE *steps, struct random_result *result)
+bool random_run(const struct engine_ops *engine, uint64_t seed, FILE *steps,
+                struct random_result *result)
 {
     struct random_world *w = xcalloc(1, sizeof *w);
     struct random_faults faults;

@@ -68,14 +68,17 @@ static void on_trace(void *ctx, const struct trace_event *e)
     }
     w->result->events[e->kind]++;
     w->leader = e->kind == TRACE_BECAME_LEADER ? e->node : w->leader;
-    w->eventful |= e->kind == TRACE_BECAME_LEADER || (e->kind == TRACE_COMMIT && e->index > observer_committed(w->checker));
+    w->eventful |= e->kind == TRACE_BECAME_LEADER ||
+                   (e->kind == TRACE_COMMIT && e->index > observer_committed(w->checker));
     observer_trace(w->checker, e);
 }
 
 /* The state of a node is just the checksum of the value that it has applied last. */
-static void trace_state(struct random_world *w, const struct random_node *n, uint8_t kind, uint32_t crc)
+static void trace_state(struct random_world *w, const struct random_node *n, uint8_t kind,
+                        uint32_t crc)
 {
-    const struct trace_event e = {.time_us = w->now_us, .node = n->id, .kind = kind, .index = n->applied.index, .hash = crc};
+    const struct trace_event e = {
+        .time_us = w->now_us, .node = n->id, .kind = kind, .index = n->applied.index, .hash = crc};
     observer_trace(w->checker, &e);
 }
 
@@ -106,7 +109,8 @@ static struct message *pop_message(struct list *messages)
 static void post_take(struct random_world *w, const struct random_node *from, struct message *m)
 {
     struct random_lane *lane = random_lane(&w->nodes[m->to - 1], from->id, message_lane(m));
-    if (lane->mode == RANDOM_DROP || lane->count == RANDOM_LANE_MAX || random_percent(w, w->chances.loss)) {
+    if (lane->mode == RANDOM_DROP || lane->count == RANDOM_LANE_MAX ||
+        random_percent(w, w->chances.loss)) {
         say_message(w, "    lose", m);
         message_free(m);
     } else {
@@ -121,7 +125,8 @@ static void receive(struct random_world *w, struct random_node *n, const struct 
     say_message(w, "deliver", m);
     int err = gossip ? consensus_hear(c, m) : consensus_step(c, m);
     if (err != OK && err != ERR_MISMATCH) {
-        random_fail(w, "consensus_step: node %u refuses the %s of node %u: %s", n->id, message_name(m->type), m->from, err_name(err));
+        random_fail(w, "consensus_step: node %u refuses the %s of node %u: %s", n->id,
+                    message_name(m->type), m->from, err_name(err));
     }
     uint64_t commit = log_commit(n->engine.log);
     if (gossip && m->pos.index <= commit && commit <= m->applied && !random_votes(n, n->id)) {
@@ -281,7 +286,8 @@ void random_restart(struct random_world *w, struct random_node *n, uint32_t kept
 void random_world_start(struct random_world *w, const struct test_engine *model, uint32_t count)
 {
     uint32_t members = model->options.members.count;
-    w->checker = observer_new(&(struct observer_options) {.engine = model->ops, .nodes = members, .fail = on_violation, .ctx = w});
+    w->checker = observer_new(&(struct observer_options) {
+        .engine = model->ops, .nodes = members, .fail = on_violation, .ctx = w});
     w->count = count;
     w->now_us = model->now_us;
     RANDOM_FOR_EACH(w, n) {
@@ -317,7 +323,8 @@ struct choice {
 static uint64_t idle_us(const struct random_world *w, const struct random_node *n)
 {
     const struct test_engine *e = &n->engine;
-    if (test_engine_disk_due(e) != UINT64_MAX || !list_empty(&e->sent) || consensus_has_ready(e->consensus)) {
+    if (test_engine_disk_due(e) != UINT64_MAX || !list_empty(&e->sent) ||
+        consensus_has_ready(e->consensus)) {
         return 0;
     }
     uint64_t due_us = u64_min(consensus_deadline(e->consensus), n->gossip_us);
@@ -358,7 +365,8 @@ void random_world_step(struct random_world *w)
         wait_us = u64_min(wait_us, us);
         for (uint32_t i = 0; i < 2 * w->count; i++) {
             struct random_lane *lane = &n->lanes[i];
-            if (lane == own || (lane->count > 0 && lane->mode != RANDOM_HOLD && lane->packets[0].message->type != n->held_type)) {
+            if (lane == own || (lane->count > 0 && lane->mode != RANDOM_HOLD &&
+                                lane->packets[0].message->type != n->held_type)) {
                 total += lane->weight; /* This is weighted reservoir sampling. */
                 choice = random_below(w, total) < lane->weight ? (struct choice) {n, lane} : choice;
             }

@@ -1,5 +1,6 @@
 /*
- * random_world.h - the nodes, disks and links of the random search, and the choice of the next step.
+ * random_world.h - the nodes, disks and links of the random search, and the choice of the next
+ * step.
  *
  * The world does for each engine what a replica and its driver would do, and shows all of it to the
  * invariant checker. A link or a disk that is held keeps its work, so very old messages can arrive.
@@ -73,12 +74,14 @@ struct random_world {
 };
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): `n` is a name that the macro declares. */
-#define RANDOM_FOR_EACH(w, n) for (struct random_node *n = (w)->nodes; n < (w)->nodes + (w)->count; n++)
+#define RANDOM_FOR_EACH(w, n)                                                                      \
+    for (struct random_node *n = (w)->nodes; n < (w)->nodes + (w)->count; n++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
 /* Draws one of the numbers. */
-#define RANDOM_ONE_OF(w, ...) \
-    ((const uint32_t[]) {__VA_ARGS__}[random_below(w, sizeof((uint32_t[]) {__VA_ARGS__}) / sizeof(uint32_t))])
+#define RANDOM_ONE_OF(w, ...)                                                                      \
+    ((const uint32_t[]) {                                                                          \
+        __VA_ARGS__}[random_below(w, sizeof((uint32_t[]) {__VA_ARGS__}) / sizeof(uint32_t))])
 
 static inline uint32_t random_below(struct random_world *w, uint32_t bound)
 {
@@ -95,7 +98,8 @@ static inline struct random_node *random_any(struct random_world *w)
     return &w->nodes[random_below(w, w->count)];
 }
 
-static inline struct random_lane *random_lane(struct random_node *to, uint32_t from, enum message_lane lane)
+static inline struct random_lane *random_lane(struct random_node *to, uint32_t from,
+                                              enum message_lane lane)
 {
     return &to->lanes[2 * (from - 1) + lane];
 }
@@ -113,10 +117,12 @@ void random_world_release(struct random_world *w);
 void random_world_step(struct random_world *w);
 
 /* Prints a line of the run's steps, if they are wanted. */
-void random_say(const struct random_world *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void random_say(const struct random_world *w, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 /* Records the violation, unless there was an earlier one. */
-void random_fail(struct random_world *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void random_fail(struct random_world *w, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 /* Tells the node the time, and returns its instance for an input. */
 struct consensus *random_tick(struct random_world *w, struct random_node *n);

@@ -56,7 +56,7 @@ struct test_engine {
     uint64_t slots_count;
     uint64_t last;  /* highest entry */
     uint64_t whole; /* no gap up to here */
-    struct log_pos state;   /* what the durable state machine has applied; the caller may raise it */
+    struct log_pos state;   /* what the durable state has applied; the caller may raise it */
     struct log_pos trimmed; /* the slots up to here count as gone; the caller may raise it */
     struct test_written written;
 };

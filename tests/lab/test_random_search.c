@@ -23,7 +23,8 @@ TEST(test_random_search_finds_no_violation)
     struct random_result r = {0};
     for (uint64_t seed = seed_offset() + 1; r.runs < RUNS; seed++) {
         if (!random_run(engine, seed, NULL, &r)) {
-            fail_msg("%s\nbuild/synod-sim explore --random --engine %s --seed %" PRIu64 " --runs 1", r.violation, engine_name(engine), seed);
+            fail_msg("%s\nbuild/synod-sim explore --random --engine %s --seed %" PRIu64 " --runs 1",
+                     r.violation, engine_name(engine), seed);
         }
     }
     /* Runs in which little happens would be green too. */

@@ -46,6 +46,17 @@ def test_each_broken_copy_is_told_its_rule_and_how_to_see_it():
         assert re.search(rf"ms node \d .*BROKEN {rule} |==== {rule}: ", text), (again, text[-2000:])
 
 
+def test_the_random_search_prints_the_seed_and_steps_of_each_broken_copy():
+    code, text = run(SIM, "explore", "--random", "--engine", "template", "--seed", "7", "--runs", "100")
+    assert code == 0 and "template: 100 green runs from seed 7," in text, text
+    for script in sorted(ROOT.glob("lab/engines/broken/*.sed")):
+        code, text = run(BROKEN["SYNOD_SIM"], "explore", "--random", "--engine", script.stem, "--runs", "2000")
+        found = re.search(r"(VIOLATION in seed \d+.*) (\S+ explore --random .*)", text)
+        assert code == 1 and found and " propose " in text, (script.name, text[-2000:])
+        code, again = run(*found[2].split())
+        assert code == 1 and found[1] in again, again[-2000:]
+
+
 def test_only_the_simulator_knows_it():
     assert b"own_engine_add" not in Path(SYNOD).read_bytes()
     result = synod("cluster", "engine", "template")

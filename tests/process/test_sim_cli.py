@@ -108,6 +108,12 @@ def test_what_contradicts_itself_is_refused():
     expect(sim("show", "raft:3", "--from", "900s"), USAGE, "^$", r"the run ends at \d+\.\d{3} s")
 
 
+def test_explore_keeps_the_flags_of_its_two_searches_apart():
+    expect(sim("explore", "--seed", "3"), USAGE, "^$", "--seed needs --random")
+    expect(sim("explore", "--random", "--nodes", "3"), USAGE, "^$", "--nodes does not go with --random")
+    expect(sim("explore", "--engine", "raft", "--se", "0"), GREEN, "raft from led")  # short for --seconds
+
+
 def test_help_of_a_command_fits_a_terminal():
     for command in COMMANDS:
         text = expect(sim(command, "--help"), GREEN).stdout

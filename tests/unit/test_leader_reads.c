@@ -59,7 +59,8 @@ static struct engine *create(void)
 
 static void start_stub(struct engine *engine, const struct hard_state *hard)
 {
-    static const struct leader_reads_ops ops = {leader, safe_index, idle, send_request, send_answer, 2};
+    static const struct leader_reads_ops ops = {leader,       safe_index,  idle,
+                                                send_request, send_answer, 2};
     (void) engine, (void) hard;
     s->reads = (struct leader_reads) {.ops = &ops, .request = FIRST_REQUEST - 1};
 }
@@ -72,8 +73,13 @@ static void destroy(struct engine *engine)
 
 static void start_under(uint32_t leader_id, uint32_t nodes)
 {
-    static const struct engine_ops ops = {.name = "stub", .id = ENGINE_RAFT, .create = create, .start = start_stub,
-        .destroy = destroy, .tick = idle, .settle = idle};
+    static const struct engine_ops ops = {.name = "stub",
+                                          .id = ENGINE_RAFT,
+                                          .create = create,
+                                          .start = start_stub,
+                                          .destroy = destroy,
+                                          .tick = idle,
+                                          .settle = idle};
     test_engine_init(&e, &ops, 1, nodes);
     e.options.reads_max = 3;
     begin();

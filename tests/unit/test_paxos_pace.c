@@ -28,9 +28,9 @@ static void start(struct pace_cost of_peer)
     peer = (struct message) {.type = MSG_PAXOS_HEARTBEAT,
                              .from = 2,
                              .seen = UINT64_MAX,
-                             .revision = PACE_PROPOSES,
-                             .pos.index = of_peer.us,
-                             .applied = of_peer.bytes};
+                             .pace = PACE_PROPOSES,
+                             .accept_us = of_peer.us,
+                             .accept_bytes = of_peer.bytes};
 }
 
 static void beat(struct pace_cost open)
@@ -113,9 +113,9 @@ TEST(test_pace_proxy_that_forwards_or_is_deaf_or_slow_is_left)
     for (uint32_t reason = 0; reason < 3; reason++) {
         start(FAST);
         assert_int_equal(proxy_after(SLOW), 2);
-        peer.revision = reason == 0 ? PACE_FORWARDS : PACE_PROPOSES;
+        peer.pace = reason == 0 ? PACE_FORWARDS : PACE_PROPOSES;
         peer.seen = reason == 1 ? 6 : 7;
-        peer.pos.index = reason == 2 ? SLOW.us : FAST.us;
+        peer.accept_us = reason == 2 ? SLOW.us : FAST.us;
         beat(NONE);
         assert_int_equal(proxy_after(SLOW), 0);
     }

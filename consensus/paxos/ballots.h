@@ -1,0 +1,38 @@
+/*
+ * ballots.h - hands out this node's ballots, and never the same one twice for a slot (P5, P7).
+ *
+ * A ballot is a round and a node id, so no two nodes share one (Paxos Made Simple 2.5). A node
+ * reserves its rounds in blocks on its disk, and starts above the last block after a restart.
+ * Callers may wish for any round: they get a higher one if it could repeat a ballot.
+ */
+#ifndef SYNOD_CONSENSUS_PAXOS_BALLOTS_H
+#define SYNOD_CONSENSUS_PAXOS_BALLOTS_H
+
+#include "consensus/message.h"
+
+struct ballots {
+    uint32_t self;
+    uint64_t first_round; /* Earlier incarnations may have used the rounds below this one. */
+    uint64_t slot_max;    /* The highest slot for which a ballot was handed out. */
+    uint64_t top_round;   /* The highest round that was handed out. */
+    uint64_t top_slot;    /* The highest slot for which top_round was handed out. */
+    uint64_t reserved;    /* The end of the block. The owner writes it as the hard state's epoch. */
+    uint64_t durable;     /* The newest value of `reserved` that is on the disk. */
+    uint64_t highest;     /* The highest ballot that this node has used or heard of. */
+};
+
+void ballots_init(struct ballots *b, uint32_t self, const struct hard_state *hard);
+
+/* Returns a ballot of at least this round, above all that this node has used for the slot. */
+uint64_t ballots_take(struct ballots *b, uint64_t slot, uint64_t round);
+
+/* Whether the ballot's block is on the disk. Until then, a prepare has to wait for the write. */
+bool ballots_durable(const struct ballots *b, uint64_t ballot);
+
+void ballots_stored(struct ballots *b, const struct log_write *write);
+void ballots_hear(struct ballots *b, const struct message *m);
+
+/* Returns a round that beats every ballot known to this node. */
+uint64_t ballots_winning_round(const struct ballots *b);
+
+#endif

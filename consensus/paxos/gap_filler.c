@@ -1,0 +1,60 @@
+/* gap_filler.c - fills the gaps in the log (Paxos Made Simple 3). See gap_filler.h. */
+#include "consensus/paxos/gap_filler.h"
+
+#include "base/mem.h"
+
+enum { RIVAL_PHASES = 3 }; /* A proposer needs two phases, and then its notice must arrive. */
+
+/* All gaps get the same round, so that they share their messages. */
+static void fill_up_to(struct proposals *p, uint64_t last)
+{
+    uint64_t round = ballots_winning_round(p->ballots);
+    for (uint64_t slot = log_commit(p->e->log) + 1; slot <= last && proposals_have_room(p, slot);
+         slot++) {
+        proposals_start(p, slot, round, ATTEMPT_FINISH);
+    }
+}
+
+void gap_filler_watch(struct gap_filler *g, struct proposals *p, const struct rivals *rivals,
+                      uint64_t last, bool connected)
+{
+    struct engine *e = p->e;
+    uint64_t first = log_commit(e->log) + 1;
+    bool stuck = g->slot == first;
+    if (first > last) {
+        *g = (struct gap_filler) {.due_us = UINT64_MAX};
+        return;
+    }
+    if (stuck && e->now_us < g->due_us) {
+        return;
+    }
+    g->due_us = e->now_us + e->options.resend_us + rng_below(&e->rng, e->options.resend_us);
+    if (stuck && rivals_need_time(rivals, e, g->since_us, RIVAL_PHASES)) {
+        return;
+    }
+    if (stuck && connected) {
+        engine_mark(e, MARK_PAXOS_REPAIR);
+        fill_up_to(p, g->last);
+    }
+    g->slot = first;
+    g->last = last;
+    g->since_us = e->now_us;
+}
+
+void gap_filler_take_over(struct proposals *p, uint32_t node)
+{
+    const struct slot *s;
+    uint64_t last = 0;
+    for (uint64_t slot = log_commit(p->e->log) + 1; (s = log_slot(p->e->log, slot)) != NULL;
+         slot++) {
+        last = ballot_node(u64_max(s->promised, s->epoch)) == node ? slot : last;
+    }
+    /* An attempt that was refused may have lost to that node, or be waiting for its vote. */
+    uint64_t round = ballots_winning_round(p->ballots);
+    for (uint32_t i = 0; i < p->count; i++) {
+        if (p->attempts[i].refused != 0) {
+            proposals_retry(p, &p->attempts[i], round);
+        }
+    }
+    fill_up_to(p, last);
+}

@@ -1,0 +1,30 @@
+/*
+ * gap_filler.h - when this node finishes slots that another proposer has left open.
+ *
+ * Slots are applied in order, so one whose proposer has died stops everybody. Each node watches the
+ * lowest unfinished slot. If that stays open for too long, the node runs both phases for it and for
+ * the other gaps, which get the value that phase 1 finds or a no-op (Paxos Made Simple 3). The wait
+ * is random, so that two nodes seldom do this at once. Safety does not depend on it.
+ */
+#ifndef SYNOD_CONSENSUS_PAXOS_GAP_FILLER_H
+#define SYNOD_CONSENSUS_PAXOS_GAP_FILLER_H
+
+#include "consensus/paxos/proposals.h"
+#include "consensus/paxos/rivals.h"
+
+/* Starts as all zero. */
+struct gap_filler {
+    uint64_t slot; /* The unfinished slot that is being watched, or 0. */
+    uint64_t last; /* The highest slot that was in use when the watch began. */
+    uint64_t since_us;
+    uint64_t due_us; /* When to look again, or UINT64_MAX. */
+};
+
+/* Call it after each input, with the highest slot that is in use or that a read waits for. */
+void gap_filler_watch(struct gap_filler *g, struct proposals *p, const struct rivals *rivals,
+                      uint64_t last, bool connected);
+
+/* The process of this node has ended, so its slots are finished without waiting. */
+void gap_filler_take_over(struct proposals *p, uint32_t node);
+
+#endif

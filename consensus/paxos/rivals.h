@@ -1,0 +1,39 @@
+/*
+ * rivals.h - how long other proposers are left alone.
+ *
+ * Paxos makes progress only while one proposer is undisturbed for both phases (Paxos Made Simple
+ * 2.4). Heartbeats therefore say how long their sender's phases take, and the others wait that
+ * long.
+ *
+ * But an interrupted phase is never measured. If phases suddenly take longer than anybody waits,
+ * all of them are interrupted. The *grace* needs no measurement: once the lowest unfinished slot is
+ * overdue, each new ballot there gets as much time as the slot has waited before it.
+ *
+ * Nobody waits for a peer that has missed a heartbeat. Safety depends on none of this.
+ */
+#ifndef SYNOD_CONSENSUS_PAXOS_RIVALS_H
+#define SYNOD_CONSENSUS_PAXOS_RIVALS_H
+
+#include "consensus/engine.h"
+
+/* Starts as all zero. */
+struct rivals {
+    uint64_t phase_us[NODES_MAX]; /* From the newest heartbeat of each peer, by rank. */
+    uint64_t since_us;            /* When the slots up to `last` began to wait. */
+    uint64_t last;
+    struct log_pos newest; /* The lowest unfinished slot, and the highest ballot seen there. */
+    uint64_t grace_us;     /* When the grace of the newest ballot ends. */
+};
+
+void rivals_on_heartbeat(struct rivals *r, const struct engine *e, const struct message *m);
+
+/* Call it after each input, with the highest slot in use. A node that has no quorum passes 0, so
+ * that the length of a partition does not count as waiting. */
+void rivals_observe(struct rivals *r, const struct engine *e, uint64_t last);
+
+/* Whether a node that has waited since `since_us` should wait on: the slowest rival has not had the
+ * time for this many phases, or a rival's ballot is in its grace. */
+bool rivals_need_time(const struct rivals *r, const struct engine *e, uint64_t since_us,
+                      uint32_t phases);
+
+#endif
