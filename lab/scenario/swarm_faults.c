@@ -44,6 +44,11 @@ static void measure(struct swarm *w, struct scenario_step *step)
         break;
     case STEP_DISK_SLOW:
         step->amount = (int64_t) swarm_draw(w, 2, swarm_chance(w, 33) ? 500 : 30);
+        if (w->s->mode == SCENARIO_LIVENESS) {
+            /* A sync that has begun stays slow, and must end before the core has to serve. */
+            uint64_t sync_us = u64_max(w->s->log_disk.max, w->s->state_disk.max);
+            step->amount = (int64_t) u64_min((uint64_t) step->amount, 2 + 30 * election / sync_us);
+        }
         break;
     case STEP_DISK_HANG: /* around the time after which a leader steps aside */
         step->for_us = swarm_draw(w, stuck / 4, 2 * stuck);
