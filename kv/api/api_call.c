@@ -193,6 +193,13 @@ void api_refuse_size(struct api_call *call, uint64_t size)
 {
     char text[320];
     const size_t max = call->api->options.response_bytes_max;
+    if (size == 0) {
+        api_finish(call, GRPC_RESOURCE_EXHAUSTED,
+                   "grpc: trying to send message larger than max: the node has too little memory "
+                   "for this response; set a limit, or read the keys in ascending order without "
+                   "filters; any writes of the request have been applied");
+        return;
+    }
     call->api->refused.answers++;
     (void) snprintf(text, sizeof text,
                     "grpc: trying to send message larger than max (%" PRIu64 " vs. %zu): the "

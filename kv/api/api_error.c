@@ -30,7 +30,8 @@ static const struct {
     {ERR_TOO_MANY_REQUESTS, {GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"}},
     {ERR_ANSWER_TOO_LARGE,
      {GRPC_RESOURCE_EXHAUSTED,
-      "grpc: trying to send message larger than max: raise limits.response_bytes_max"}},
+      "grpc: trying to send message larger than max: the response exceeds "
+      "limits.response_bytes_max, or the node's free memory"}},
     {ERR_NOT_LEADER, {GRPC_FAILED_PRECONDITION, "etcdserver: not leader"}},
     {ERR_UNSUPPORTED, {GRPC_FAILED_PRECONDITION, "etcdserver: not capable"}},
     {ERR_MEMBER_UNKNOWN, {GRPC_NOT_FOUND, "etcdserver: member not found"}},

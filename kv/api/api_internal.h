@@ -229,7 +229,8 @@ void api_large_wake(struct api *a);
 /* As api_answer, over as many turns as it takes. The call is no stream. */
 void api_answer_large_take(struct api_call *call, struct state_result *result);
 
-/* Ends the call, whose answer of about this size exceeds response_bytes_max; the call is gone. */
+/* Ends the call, whose answer of about this size exceeds response_bytes_max; the call is gone.
+ * The size 0 means that the node has no memory for the answer. */
 void api_refuse_size(struct api_call *call, uint64_t size);
 
 #endif

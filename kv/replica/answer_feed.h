@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/list.h"
+#include "base/pressure.h"
 
 struct answer_feed;
 struct answer_feeder;
@@ -29,6 +30,13 @@ struct answer_feeder *replica_answer_feeder(struct replica *r);
  * (kv/state/state_stream.h). A new replica streams none. */
 void answer_feeder_stream_above(struct answer_feeder *a, size_t size);
 
+/* Whether the results that are being collected or sent exceed results_bytes_max. */
+bool answer_feeder_borrows_memory(const struct answer_feeder *a);
+/* Whether a result that exceeded results_bytes_max is still being freed. */
+bool answer_feeder_returns_memory(const struct answer_feeder *a);
+/* Under pressure, a result that exceeds results_bytes_max by itself is given up. */
+void answer_feeder_set_pressure(struct answer_feeder *a, enum pressure pressure);
+
 /* Returns the `user` of a feed that has got a page or has failed, or NULL if there is no other. */
 void *answer_feeder_next_ready(struct answer_feeder *a);
 
@@ -39,7 +47,7 @@ struct answer_feed *answer_feed_new_take(struct answer_feeder *a, struct state_r
 void answer_feed_free(struct answer_feed *feed);
 
 /* Returns OK, or why the replica has given the answer up: ERR_COMPACTED (a compaction has waited
- * too long for the client), ERR_LIMIT (other answers have waited too long for its memory),
+ * too long for the client), ERR_LIMIT (other answers or the node need its memory),
  * ERR_STOPPED (a snapshot replaces the state), or an error of state_result_step. */
 int answer_feed_error(const struct answer_feed *feed);
 

@@ -669,6 +669,7 @@ int client_port_start(struct client_port *port, struct server_context *context, 
 
 void client_port_flush(struct client_port *port)
 {
+    memory_gauge_run(&port->gauge, port->context);
     struct api_connection *c;
     client_port_bound(port); /* for the requests that this turn has inflated */
     while ((c = api_next_dirty(port->api)) != NULL) {

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/text/url.h"
+#include "kv/server/memory/memory_gauge.h"
 #include "kv/server/server_context.h"
 #include "kv/server/server_tls.h"
 
@@ -42,6 +43,7 @@ struct client_port {
     uint32_t max;                            /* of `count`; the owner may change it later */
 
     uint32_t count; /* of the connections at `addresses` */
+    struct memory_gauge gauge;
 
     /* Counters of connections, since the start. */
     uint64_t refused;

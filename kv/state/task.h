@@ -33,7 +33,7 @@ struct task {
     uint64_t work;      /* all that requests have done on this state, in the units of a step */
     uint64_t step_end;  /* the value of `work` at which the current step ends */
     uint64_t commands;  /* how many commands have paused so far */
-    bool worth_keeping; /* the plan has walked a range, so it goes on after a wait for rows, too */
+    bool worth_keeping; /* the plan is a long one, so it goes on after a wait for rows, too */
 
     /* A read has no place in the log, so it is recognized by these. */
     uint8_t tag;

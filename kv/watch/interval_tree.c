@@ -117,3 +117,16 @@ struct interval *interval_next(struct interval *tree, struct bytes first, struct
     }
     return NULL;
 }
+
+struct interval *interval_after(struct interval *tree, struct interval *i)
+{
+    if (i == NULL || i->child[0] != NULL) {
+        return i == NULL ? tree : i->child[0];
+    }
+    for (const struct interval *from = NULL; i != NULL; from = i, i = i->parent) {
+        if (i->child[1] != NULL && i->child[1] != from) {
+            return i->child[1];
+        }
+    }
+    return NULL;
+}

@@ -32,4 +32,8 @@ void interval_remove(struct interval **tree, struct interval *i);
 struct interval *interval_next(struct interval *tree, struct bytes first, struct bytes last,
                                struct interval *after);
 
+/* Walks all intervals, parents first. Returns the one after `i`, the first for NULL, and NULL at
+ * the end. */
+struct interval *interval_after(struct interval *tree, struct interval *i);
+
 #endif

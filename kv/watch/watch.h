@@ -43,7 +43,8 @@ struct watch_response {
     /* Why a watcher is refused (created and canceled): ERR_EXISTS (its id), ERR_INVALID (its range
      * is empty), ERR_COMPACTED (its start is negative), ERR_TOO_MANY_REQUESTS (watchers_max),
      * those of auth_check_read. With the last ones it is also canceled later, when its caller loses
-     * the permission: before any event that is applied behind the loss. */
+     * the permission: before any event that is applied behind the loss. ERR_LIMIT cancels it when
+     * the node has no memory for its events of the revision before compact_revision. */
     int refusal;
     int64_t compact_revision; /* canceled because its next event may be compacted; else 0 */
     /* Each piece is one or more encoded fields `events` with tag and length, shared by all watchers
@@ -95,7 +96,8 @@ void watch_request_progress(struct watch_stream *stream);
 void *watch_hub_next_ready(struct watch_hub *hub);
 
 /* The owner of a stream that has to be freed now, or NULL. Each stream may queue a revision of any
- * size. So the one with the oldest events goes when the others hold 4 * bytes_max beside them. */
+ * size. So the one with the oldest events goes when the others hold 4 * bytes_max beside them.
+ * Under critical pressure, it goes when all streams together hold well over bytes_max. */
 void *watch_hub_overdrawn(const struct watch_hub *hub);
 
 /* Takes the next response; false: there is none now. Its events are borrowed until the next call of

@@ -6,6 +6,7 @@
 #ifndef SYNOD_KV_WATCH_WATCH_FEED_H
 #define SYNOD_KV_WATCH_WATCH_FEED_H
 
+#include "base/pressure.h"
 #include "kv/state/state.h"
 #include "kv/watch/watch.h"
 
@@ -16,6 +17,11 @@ void watch_hub_free(struct watch_hub *hub); /* it has no streams */
 
 /* Takes new watchers in, and brings events to the streams: as many as fit into one turn. */
 void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us);
+
+/* Whether the events that are queued or being encoded exceed bytes_max. */
+bool watch_hub_borrows_memory(const struct watch_hub *hub);
+/* Under pressure, a run cancels the watchers whose events of one revision exceed bytes_max. */
+void watch_hub_set_pressure(struct watch_hub *hub, enum pressure pressure);
 
 /* When it has to run again, even if the state stays the same; UINT64_MAX: never. */
 uint64_t watch_hub_deadline(const struct watch_hub *hub);
@@ -28,7 +34,7 @@ struct watch_fetch {
     struct watch_reader *reader;
     struct revision *revisions; /* the caller frees them */
     uint32_t count;
-    uint32_t optional; /* so many at the end only read ahead */
+    uint32_t optional; /* this many at the end may be left out */
 };
 
 /* After a run: rows that the hub wants from the store; false: no more. */

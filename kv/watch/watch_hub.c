@@ -39,6 +39,7 @@ void watch_hub_free(struct watch_hub *hub)
 {
     ASSERT(list_empty(&hub->streams));
     ASSERT(hub->bytes == 0);
+    ASSERT(hub->draft_bytes == 0);
     for (uint32_t i = 0; i < READERS; i++) {
         reader_close(&hub->readers[i]);
     }
@@ -79,7 +80,7 @@ static void cohort_enter(struct watcher *w, int64_t next)
     c->count++;
     c->prev_kv_count += w->prev_kv;
     interval_insert(&c->tree, &w->range);
-    if (c->draft.changes > 0) {
+    if (c->draft.changes > 0 || c->draft.alone) {
         w->late = true;
         list_push_back(&c->draft.late, &w->waits);
     }
@@ -111,7 +112,7 @@ void cohort_leave(struct watcher *w)
             cohorts_dissolve(hub, cohort_position(hub, c->next), 1);
         }
         list_remove(&c->node);
-        draft_release(&c->draft);
+        draft_clear(hub, &c->draft);
         free(c);
     }
 }
@@ -226,6 +227,34 @@ static bool reader_can_run(const struct watch_hub *hub, uint32_t i)
     return reader->wanted_count == 0 && (reader->count > 0 || reader_task(hub, i) != 0);
 }
 
+bool watch_hub_borrows_memory(const struct watch_hub *hub)
+{
+    return hub->bytes + hub->draft_bytes > hub->options.bytes_max;
+}
+
+void watch_hub_set_pressure(struct watch_hub *hub, enum pressure pressure)
+{
+    hub->pressure = pressure;
+}
+
+/* Frees the drafts that no reader serves now (see reader_task), and then the largest one if it
+ * exceeds the pool. The others may fit after that, so they wait for the next measurement. */
+static void drafts_relieve(struct watch_hub *hub)
+{
+    struct cohort *largest = NULL;
+    for (uint32_t i = 0; i < hub->cohorts_count; i++) {
+        struct cohort *c = hub->cohorts[i];
+        if (i > 0 && i + READER_OLDEST < hub->cohorts_count) {
+            draft_clear(hub, &c->draft);
+        } else if (c->draft.bytes > (largest ? largest->draft.bytes : hub->options.bytes_max)) {
+            largest = c;
+        }
+    }
+    if (largest != NULL) {
+        draft_give_way(hub, largest);
+    }
+}
+
 void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
 {
     ASSERT(state_revision(s) >= hub->revision);
@@ -241,6 +270,9 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
     }
     for (uint32_t i = 0; i < JOINS_MAX && !list_empty(&hub->joining); i++) {
         join(hub, list_entry(list_pop_front(&hub->joining), struct watcher, waits), s);
+    }
+    if (hub->pressure != PRESSURE_NONE && hub->draft_bytes > hub->options.bytes_max) {
+        drafts_relieve(hub);
     }
     for (uint32_t i = 0; i < READERS; i++) {
         struct watch_reader *reader = &hub->readers[i];

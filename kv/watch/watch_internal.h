@@ -15,7 +15,7 @@
  * A cohort that merges with another, or that a sweep has overtaken, is dissolved: it stands still,
  * and some of its watchers join again in each turn.
  *
- * A revision with many changes is read in parts, over many turns. Its cohort collects the events in
+ * A revision with many changes or bytes is read in parts. Its cohort collects the events in
  * a draft, and the watchers get them together when the last part has been read. A watcher that
  * enters the cohort after the first part is late: it gets nothing, and joins again afterwards.
  */
@@ -55,10 +55,20 @@ struct draft_series {
     uint32_t at_capacity;
 };
 
+struct draft_slice {
+    uint32_t series; /* its position in draft.series */
+    uint32_t first;
+    uint32_t end;
+};
+
 /* What a cohort has read of a revision that takes several parts. */
 struct draft {
     uint32_t changes;              /* how many were read; 0: there is no draft */
-    struct draft_series series[2]; /* by prev_kv */
+    bool alone;                    /* it began again for one watcher: see draft_give_way */
+    struct draft_series *series;   /* in pairs, by prev_kv; only the last pair grows */
+    uint32_t series_count, series_capacity;
+    size_t bytes;                  /* the memory of all its events */
+    size_t closed_bytes;           /* the part of `bytes` that is not in the last pair */
     struct list drafted;           /* the watchers that have slices in it */
     struct list late;
 };
@@ -90,8 +100,8 @@ struct watcher {
     struct slice *queue;
     struct slice single; /* is the queue while one is enough, as for most watchers */
     uint32_t queue_head, queue_count, queue_capacity;
-    uint32_t drafts_count, drafts_capacity;
-    struct slice *drafts; /* of its cohort's draft; they name no series yet */
+    uint32_t drafts_head, drafts_count, drafts_capacity;
+    struct draft_slice *drafts; /* its events in its cohort's draft */
     int refusal;
     int denial; /* why its caller may not have it, or no longer */
     bool no_put, no_delete, prev_kv, fragment, progress_notify; /* as asked */
@@ -158,9 +168,8 @@ struct watch_reader {
     uint32_t head, count, capacity;
     struct row_slot **wanted; /* while it has any, it waits */
     uint32_t wanted_count, wanted_capacity;
-    uint32_t needed; /* of them, for the first revision */
     bool fetching;
-    uint32_t parted; /* if the page is a part: how many changes the whole revision has; else 0 */
+    bool parted;   /* the page holds only a part of a revision */
     int64_t floor; /* of the history, when the page was opened */
 };
 
@@ -206,8 +215,22 @@ struct watch_hub {
     uint64_t evicted;   /* the weight of evicted watchers whose clients have not been told yet */
     uint32_t refusals;  /* of all streams */
     size_t bytes;       /* of all streams; a series counts once */
+    size_t draft_bytes; /* the memory of all drafts */
+    enum pressure pressure;
     struct watch_figures figures;
 };
+
+/* A part of a revision ends once its rows have this size, which is 1 MiB in a server. */
+static inline uint64_t part_bytes(const struct watch_hub *hub)
+{
+    return (uint64_t) hub->step * 512;
+}
+
+/* Returns the position in draft.series of the series that takes new events. */
+static inline uint32_t draft_open_series(const struct draft *d, bool prev_kv)
+{
+    return d->series_count - 2 + prev_kv;
+}
 
 /* watch_stream.c */
 void watcher_ready(struct watcher *w); /* it has a response */
@@ -223,16 +246,23 @@ void cohort_advance(struct watch_hub *hub, int64_t revision); /* it was delivere
 
 /* watch_draft.c */
 void draft_init(struct draft *d);
-void draft_release(struct draft *d); /* no watcher is in its lists */
+/* Frees the events, so that the revision is read from its beginning. Late watchers stay late. */
+void draft_clear(struct watch_hub *hub, struct draft *d);
+/* Call it before adding the events of a part. */
+void draft_part_begin(const struct watch_hub *hub, struct draft *d);
 /* Appends an event to a series of the draft, and returns where its `size` bytes go. An event that
  * nobody gets has the size 0. */
-uint8_t *draft_event_add(struct draft *d, bool prev_kv, size_t size);
+uint8_t *draft_event_add(struct watch_hub *hub, struct draft *d, bool prev_kv, size_t size);
 /* The watcher will get these events of the draft. */
-void draft_slice_add(struct draft *d, struct watcher *w, struct slice slice);
+void draft_slice_add(struct draft *d, struct watcher *w, struct draft_slice slice);
 /* Takes a watcher of the draft's cohort out of the draft, if it is in it. */
 void draft_leave(struct watcher *w);
 /* Gives the events to the watchers, and ends the draft. That may free its cohort. */
 void draft_deliver(struct watch_hub *hub, struct draft *d, int64_t revision);
+/* Clears a draft for which the node has no memory, and cancels the watchers that need nearly all of
+ * it. If there are none, the next attempt serves half as many watchers, and the others come later.
+ * That may free the cohort. */
+void draft_give_way(struct watch_hub *hub, struct cohort *c);
 
 /* watch_reader.c */
 /* The page ends at the revision `last`, or earlier. */

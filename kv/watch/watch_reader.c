@@ -39,8 +39,8 @@ void reader_open(struct watch_reader *reader, const struct state *s, const struc
     uint64_t size = u64_min(PAGE_MIN + (uint64_t) (c->next - c->first), PAGE_MAX);
     reader->floor = history_floor(s);
     uint32_t changes = history_changes(s, c->next);
-    if (changes > history_step(s)) {
-        reader->parted = changes;
+    if (changes > history_step(s) || c->draft.changes > 0) {
+        reader->parted = true;
         page_add(reader, (struct revision){c->next, c->draft.changes},
                  (uint32_t) u64_min(changes - c->draft.changes, history_step(s)));
         return;
@@ -78,6 +78,19 @@ static struct changes revision_at(const struct watch_reader *reader, uint32_t fi
         revision.count++;
     }
     return revision;
+}
+
+/* Ends the changes where the rows that are at hand fill a part. */
+static struct changes part_cut(const struct watch_hub *hub, struct changes changes)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i + 1 < changes.count; i++) {
+        bytes += blob_bytes(changes.at[i].now.row).size + blob_bytes(changes.at[i].before.row).size;
+        if (bytes >= part_bytes(hub)) {
+            return (struct changes){changes.at, i + 1};
+        }
+    }
+    return changes;
 }
 
 /* ---- matching ---- */
@@ -236,8 +249,7 @@ bool watch_hub_next_fetch(struct watch_hub *hub, struct watch_fetch *ret_fetch)
                 revisions[i] = r->wanted[i]->revision;
             }
             r->fetching = true;
-            *ret_fetch =
-                (struct watch_fetch){r, revisions, r->wanted_count, r->wanted_count - r->needed};
+            *ret_fetch = (struct watch_fetch){r, revisions, r->wanted_count, r->wanted_count - 1};
             return true;
         }
     }
@@ -349,21 +361,22 @@ static void series_deliver(struct watch_hub *hub, struct changes changes)
 static void series_draft(struct watch_hub *hub, struct draft *d, struct changes changes,
                          bool prev_kv)
 {
-    const uint32_t base = d->series[prev_kv].count;
+    const uint32_t open = draft_open_series(d, prev_kv);
+    const uint32_t base = d->series[open].count;
     struct coverage coverage = {0};
     uint32_t added = 0;
     for (uint32_t i; covered_next(hub, prev_kv, &coverage, &i); added++) {
         for (; added < i; added++) {
-            (void) draft_event_add(d, prev_kv, 0);
+            (void) draft_event_add(hub, d, prev_kv, 0);
         }
         size_t size = event_pack(&changes.at[i], prev_kv, NULL);
-        (void) event_pack(&changes.at[i], prev_kv, draft_event_add(d, prev_kv, size));
-        hub->work += 8 + size / 256;
+        (void) event_pack(&changes.at[i], prev_kv, draft_event_add(hub, d, prev_kv, size));
+        hub->work += 8 + size / 64; /* the pressure is measured only between turns */
     }
     for (const struct match *m = hub->matches; m < hub->matches + hub->matches_count; m++) {
         if (m->watcher->prev_kv == prev_kv) {
             draft_slice_add(d, m->watcher,
-                            (struct slice){NULL, base + m->slice.first, base + m->slice.end});
+                            (struct draft_slice){open, base + m->slice.first, base + m->slice.end});
         }
     }
 }
@@ -371,6 +384,7 @@ static void series_draft(struct watch_hub *hub, struct draft *d, struct changes 
 /* Adds a part of a revision to the cohort's draft. Returns whether it was the last one. */
 static bool part_draft(struct watch_hub *hub, struct cohort *c, struct changes part, uint32_t total)
 {
+    draft_part_begin(hub, &c->draft);
     c->draft.changes += part.count;
     while (part.count > 0) {
         const struct changes series = series_cut(&part);
@@ -381,35 +395,8 @@ static bool part_draft(struct watch_hub *hub, struct cohort *c, struct changes p
     return c->draft.changes == total;
 }
 
-void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct state *s)
+static void revision_deliver(struct watch_hub *hub, struct changes changes, int64_t revision)
 {
-    const struct changes changes = revision_at(reader, reader->head);
-    int64_t revision = changes.at->now.revision.main;
-    struct cohort *c = cohort_at(hub, revision);
-    if (c == NULL || c->draft.changes != changes.at->now.revision.sub) {
-        reader_close(reader);
-        return;
-    }
-    revision_need(hub, reader, s, c, changes);
-    reader->needed = reader->wanted_count;
-    if (reader->needed > 0) {
-        uint64_t end = hub->work + WORK_MAX;
-        for (uint32_t at = reader->head + changes.count; at < reader->count && hub->work < end;) {
-            const struct changes ahead = revision_at(reader, at);
-            revision_need(hub, reader, s, c, ahead);
-            at += ahead.count;
-        }
-        return;
-    }
-    if (reader->parted > 0) {
-        if (part_draft(hub, c, changes, reader->parted)) {
-            hub->revisions++;
-            draft_deliver(hub, &c->draft, revision);
-            cohort_advance(hub, revision);
-        }
-        reader_close(reader);
-        return;
-    }
     hub->revisions++;
     for (struct changes rest = changes; rest.count > 0;) {
         const struct changes series = series_cut(&rest);
@@ -419,6 +406,40 @@ void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct stat
         }
     }
     cohort_advance(hub, revision);
+}
+
+void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct state *s)
+{
+    const struct changes all = revision_at(reader, reader->head);
+    struct changes changes = part_cut(hub, all);
+    int64_t revision = changes.at->now.revision.main;
+    struct cohort *c = cohort_at(hub, revision);
+    if (c == NULL || c->draft.changes != changes.at->now.revision.sub) {
+        reader_close(reader);
+        return;
+    }
+    revision_need(hub, reader, s, c, changes);
+    if (reader->wanted_count > 0) {
+        uint64_t end = hub->work + WORK_MAX;
+        for (uint32_t at = reader->head + all.count;
+             changes.count == all.count && at < reader->count && hub->work < end;) {
+            const struct changes ahead = revision_at(reader, at);
+            revision_need(hub, reader, s, c, ahead);
+            at += ahead.count;
+        }
+        return;
+    }
+    changes = part_cut(hub, changes); /* revision_need may have found more rows in memory */
+    if (reader->parted || changes.count < all.count || c->draft.changes > 0 || c->draft.alone ||
+        !list_empty(&c->draft.late)) {
+        if (part_draft(hub, c, changes, history_changes(s, revision))) {
+            hub->revisions++;
+            draft_deliver(hub, &c->draft, revision);
+            cohort_advance(hub, revision);
+        }
+    } else {
+        revision_deliver(hub, changes, revision);
+    }
     reader_consume(reader, changes.count);
     if (reader->head == reader->count) {
         reader_close(reader);

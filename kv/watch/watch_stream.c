@@ -436,6 +436,12 @@ void *watch_hub_overdrawn(const struct watch_hub *hub)
     }
     const struct watch_stream *oldest =
         list_entry(list_first(&hub->holding), struct watch_stream, holds);
+    /* A revision that passes under pressure must not end its stream, or the client would retry it
+     * forever. Its last events may exceed the pool, and fragment_bytes bounds each value. */
+    if (hub->pressure == PRESSURE_CRITICAL &&
+        hub->bytes > hub->options.bytes_max + OVERDRAFT * hub->options.fragment_bytes) {
+        return oldest->owner;
+    }
     return (hub->bytes - oldest->bytes) / OVERDRAFT > hub->options.bytes_max ? oldest->owner : NULL;
 }
 

@@ -375,3 +375,29 @@ TEST(test_answer_feeder_call_that_is_cancelled_in_any_turn_leaves_no_work)
         assert_int_equal(node.replica->results.sending_bytes + front.connection.feeds.pages, 0);
     }
 }
+
+TEST(test_answer_feeder_pressure_ends_only_the_answers_that_exceed_the_pool)
+{
+    node.options.results_bytes_max = 128 * 1024;
+    start();
+    struct answer_feeder *a = replica_answer_feeder(node.replica);
+    const struct front_call *deaf =
+        stalled(CLIENT_TXN, API_TXN(API_THEN(API_OP(SORTED(VERSION)), API_OP(SORTED(MOD)))));
+    assert_true(answer_feeder_borrows_memory(a));
+    answer_feeder_set_pressure(a, PRESSURE_HIGH);
+    pass_seconds(1);
+    assert_true(answer_feeder_borrows_memory(a));
+    answer_feeder_set_pressure(a, PRESSURE_CRITICAL);
+    pass_seconds(1);
+    assert_false(answer_feeder_borrows_memory(a));
+    resume(deaf);
+    assert_int_equal(deaf->status, GRPC_UNAVAILABLE);
+
+    answer_feeder_set_pressure(a, PRESSURE_HIGH);
+    const struct front_call *sorted = front_unary(CLIENT_RANGE, SORTED(VALUE));
+    struct front_call *plain = front_unary(CLIENT_RANGE, EVERY(.revision = KEYS + 1));
+    front_settle();
+    assert_int_equal(sorted->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_non_null(strstr(sorted->text, "too little memory"));
+    assert_answer(plain, read_whole(TAG_RANGE, EVERY(.revision = KEYS + 1)));
+}

@@ -445,3 +445,21 @@ TEST(test_task_user_is_admitted_to_a_list_of_many_leases_in_steps)
     assert_in_range(steps, KEYS / STEP, KEYS);
     assert_string_equal(text_of(result), "ERR_PERMISSION");
 }
+
+TEST(test_task_few_long_keys_of_a_lease_are_collected_in_steps)
+{
+    static char key[40000];
+    test.options.step = 64;
+    restart();
+    memset(key, 'k', sizeof key - 1);
+    (void) answer(API_GRANT(77, 60));
+    for (key[0] = 'a'; key[0] < 'd'; key[0]++) {
+        (void) answer(API_PUT(key, "", .lease = 77));
+    }
+    struct state_result *result = look(API_TTL(77, .keys = true));
+    assert_false(result->done);
+    const Api__LeaseTimeToLiveResponse *response = (const void *) complete(result)->response;
+    assert_int_equal(response->n_keys, 3);
+    assert_true(result->bytes > 3 * sizeof key);
+    state_result_free(result);
+}

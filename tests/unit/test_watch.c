@@ -554,3 +554,77 @@ TEST(test_watch_watchers_are_judged_in_steps_before_any_later_event)
     run();
     assert_int_equal(occurrences(taken(other), " a+3 a+4 a+5 a+6 a+7]"), 5);
 }
+
+/* Revision 28 deletes a to z, whose values are five times bytes_max. A part holds 16 KiB. */
+static void delete_large_values(enum pressure pressure)
+{
+    test.options.step = 62;
+    restart();
+    for (char key[] = "a"; key[0] <= 'z'; key[0]++) {
+        (void) put(key, filler(1000));
+    }
+    assert_int_equal(del("a", "~"), 28);
+    settle();
+    watch_hub_set_pressure(hub, pressure);
+}
+
+/* Runs the hub with a disk that brings only the rows that it must. */
+static void run_slowly(void)
+{
+    do {
+        watch_hub_run(hub, test.s, now_us);
+        for (struct watch_fetch f; watch_hub_next_fetch(hub, &f);) {
+            assert_int_equal(f.count - f.optional, 1);
+            assert_ok(bring((struct watch_fetch){f.reader, f.revisions, 1, 0}));
+        }
+    } while (watch_hub_deadline(hub) <= now_us);
+}
+
+TEST(test_watch_large_revision_comes_whole_while_there_is_memory)
+{
+    delete_large_values(PRESSURE_NONE);
+    for (uint32_t i = 0; i < 4; i++) {
+        WATCH("a", API_TO("~"), .start_revision = 28, .prev_kv = i % 2 == 0);
+    }
+    run_slowly();
+    assert_true(watch_hub_borrows_memory(hub));
+    watch_hub_set_pressure(hub, PRESSURE_HIGH);
+    assert_null(watch_hub_overdrawn(hub));
+    watch_hub_set_pressure(hub, PRESSURE_CRITICAL);
+    assert_ptr_equal(watch_hub_overdrawn(hub), &stream);
+    const char *text = taken(stream);
+    assert_int_equal(occurrences(text, "-28"), 4 * 26);
+    assert_int_equal(occurrences(text, "-28<x"), 2 * 26);
+    assert_int_equal(occurrences(text, "]"), 2 * 4);
+    assert_false(watch_hub_borrows_memory(hub));
+}
+
+TEST(test_watch_pressure_cancels_only_the_watcher_that_needs_the_memory)
+{
+    delete_large_values(PRESSURE_HIGH);
+    WATCH("a", API_TO("~"), .start_revision = 28, .prev_kv = true);
+    WATCH("a", API_TO("~"), .start_revision = 28);
+    WATCH("b", .start_revision = 28, .prev_kv = true);
+    run_slowly();
+    const char *text = taken(stream);
+    assert_non_null(strstr(text, "[0@0 canceled ERR_LIMIT 29]"));
+    assert_non_null(strstr(text, "[2@28 b-28<x"));
+    assert_int_equal(occurrences(text, "-28"), 26 + 1);
+}
+
+TEST(test_watch_watchers_that_fit_only_one_by_one_take_turns)
+{
+    delete_large_values(PRESSURE_HIGH);
+    for (char key[] = "a"; key[0] <= 'z'; key[0]++) {
+        WATCH(key, .start_revision = 28, .prev_kv = true);
+    }
+    uint32_t events = 0;
+    uint32_t rounds = 0;
+    for (; watch_hub_deadline(hub) == 0; rounds++) {
+        run_slowly();
+        events += occurrences(taken(stream), "-28<x");
+    }
+    assert_true(rounds > 1);
+    assert_int_equal(events, 26);
+    assert_int_equal(watch_hub_figures(hub).watchers, 26);
+}

@@ -3,6 +3,9 @@
  *
  * A client that has sent its last request keeps getting events, as in etcd.
  */
+#include <inttypes.h>
+
+#include "base/diag.h"
 #include "base/enc.h"
 #include "kv/api/api_error.h"
 #include "kv/api/api_call.h"
@@ -13,6 +16,7 @@
 
 struct watch_call {
     bool login_ended; /* a watcher was canceled, which a new login might allow to go on */
+    int64_t logged;   /* the compact_revision of the last cancellation that was logged */
 };
 
 static int watch_request(struct api_call *call, const struct ProtobufCMessage *message)
@@ -46,6 +50,8 @@ static const char *cancel_reason(int refusal)
         return "rpc error: code = InvalidArgument desc = etcdserver: user name is empty";
     case OK:
         return "";
+    case ERR_LIMIT:
+        return "synod: the node has too little memory for the events of one revision";
     case ERR_EXISTS:
         return "mvcc: duplicate watch ID provided on the WatchStream";
     case ERR_INVALID:
@@ -95,6 +101,13 @@ static int watch_pull(struct api_call *call)
         w->login_ended = true;
         api_wake(call);
         return ERR_AGAIN;
+    }
+    if (next.refusal == ERR_LIMIT && next.compact_revision != w->logged) {
+        w->logged = next.compact_revision;
+        DIAG_WARN("canceled a watch, because this node has too little memory for its events of "
+                  "revision %" PRId64 "; the client is told that the revision is compacted, so "
+                  "that it lists the keys again; delete fewer keys at a time, or add memory",
+                  next.compact_revision - 1);
     }
     Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
     Api__WatchResponse response = API__WATCH_RESPONSE__INIT;

@@ -280,6 +280,12 @@ static int on_response(struct stream *s, const void *answer)
     struct watch *w = container_of(s, struct watch, stream);
     const struct Api__WatchResponse *response = answer;
     int64_t next = w->create.start_revision;
+    if (response->compact_revision != 0 && response->cancel_reason[0] != '\0') {
+        return cli_fail(s->cli, CLI_REFUSED,
+                        "the server canceled the watch: %s; read the keys with 'synod get', or "
+                        "watch what follows with --rev %" PRId64,
+                        response->cancel_reason, response->compact_revision);
+    }
     if (response->compact_revision != 0) {
         return cli_fail(s->cli, CLI_REFUSED,
                         "revision %" PRId64 " has been compacted; read the keys with 'synod get', "

@@ -51,6 +51,21 @@ void answer_feeder_stream_above(struct answer_feeder *a, size_t size)
     a->stream_bytes = size;
 }
 
+bool answer_feeder_borrows_memory(const struct answer_feeder *a)
+{
+    return result_queue_borrows(a->results, a->results->bytes + a->results->sending_bytes);
+}
+
+bool answer_feeder_returns_memory(const struct answer_feeder *a)
+{
+    return a->results->returning != NULL;
+}
+
+void answer_feeder_set_pressure(struct answer_feeder *a, enum pressure pressure)
+{
+    a->results->pressure = pressure;
+}
+
 void *answer_feeder_next_ready(struct answer_feeder *a)
 {
     struct list_node *node = list_pop_front(&a->ready);
@@ -290,6 +305,16 @@ static void review(struct answer_feeder *a)
     a->review_us = a->ctx->now_us + REVIEW_US;
 }
 
+static void relieve(struct answer_feeder *a)
+{
+    LIST_FOR_EACH_SAFE(&a->open, node, after) {
+        struct answer_feed *feed = list_entry(node, struct answer_feed, open);
+        if (result_queue_borrows(a->results, feed->bytes)) {
+            feed_fail(feed, ERR_LIMIT);
+        }
+    }
+}
+
 void answer_feeder_leave_state(struct answer_feeder *a)
 {
     LIST_FOR_EACH_SAFE(&a->open, node, after) {
@@ -308,6 +333,8 @@ int answer_feeder_run(struct answer_feeder *a)
     }
     if (context_switching(a->ctx)) {
         answer_feeder_leave_state(a);
+    } else if (a->results->pressure == PRESSURE_CRITICAL) {
+        relieve(a);
     }
     if (a->ctx->now_us >= a->evict_us) {
         evict(a);

@@ -8,6 +8,7 @@
  *
  * An answer may take any time, unless a compaction or other answers wait for it. Then it is given
  * up if its client stands still for FEED_STALL_US, or has kept them waiting for FEED_DELAY_US.
+ * Under critical memory pressure, an answer that exceeds results_bytes_max is given up at once.
  */
 #ifndef SYNOD_KV_REPLICA_CALLS_ANSWER_FEEDER_H
 #define SYNOD_KV_REPLICA_CALLS_ANSWER_FEEDER_H

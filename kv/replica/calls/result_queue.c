@@ -62,6 +62,7 @@ void result_queue_discard(struct result_queue *q, struct state_result *result)
 {
     if (result != NULL && result->bytes > SMALL_BYTES) {
         list_push_back(&q->discarded, &result->node);
+        q->returning = result_queue_borrows(q, result->bytes) ? &result->node : q->returning;
     } else {
         state_result_free(result);
     }
@@ -142,7 +143,11 @@ static int step(struct result_queue *q, struct fetch *f)
     state_result_step(q->ctx->state, result);
     q->work += result->work;
     q->bytes += result->bytes;
-    if (!result->done) {
+    if (q->pressure != PRESSURE_NONE && q->returning == NULL && result->err == OK &&
+        !result->streamed && result_queue_borrows(q, result->bytes)) {
+        result->err = ERR_ANSWER_TOO_LARGE;
+        result->size = 0;
+    } else if (!result->done) {
         wait_for_step(q, f);
         return OK;
     }
@@ -278,8 +283,12 @@ int result_queue_run(struct result_queue *q)
     struct list_node *node;
     size_t bytes = TURN_SHED_BYTES;
     while (bytes > 0 && (node = list_pop_front(&q->discarded)) != NULL) {
+        const bool last = node == q->returning;
         if (!state_result_shed(list_entry(node, struct state_result, node), &bytes)) {
             list_push_front(&q->discarded, node);
+        } else if (last) {
+            q->returning = NULL;
+            q->pressure = PRESSURE_NONE; /* it has to be measured again */
         }
     }
     int err = OK;

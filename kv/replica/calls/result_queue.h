@@ -10,10 +10,15 @@
  *
  * A sorted result keeps memory for each key until its client has read it. While those that are
  * being sent exceed the limit, no further one is collected.
+ *
+ * Under memory pressure, a result that exceeds the limit by itself fails with ERR_ANSWER_TOO_LARGE
+ * and the size 0, unless it is streamed and so has stopped growing. No result fails while
+ * another such result is being freed, because that may make room for it.
  */
 #ifndef SYNOD_KV_REPLICA_CALLS_RESULT_QUEUE_H
 #define SYNOD_KV_REPLICA_CALLS_RESULT_QUEUE_H
 
+#include "base/pressure.h"
 #include "kv/replica/calls/call_table.h"
 #include "kv/replica/calls/row_fetcher.h"
 
@@ -33,9 +38,11 @@ struct result_queue {
     uint64_t bytes;          /* the memory of all unfinished results */
     uint64_t sending_bytes;  /* the memory of the finished ones that are being sent */
     uint64_t work;           /* how much has been done in this turn */
+    enum pressure pressure;
 
     struct list compactions; /* calls that wait until the space of a compaction is released */
     struct list discarded;   /* large results that are freed over several turns */
+    const struct list_node *returning; /* the last discarded one that exceeds the limit, or NULL */
 };
 
 void result_queue_init(struct result_queue *q);
@@ -61,6 +68,12 @@ MUST_USE int result_queue_fetched(struct result_queue *q, struct fetch *f, struc
                                   uint32_t count);
 /* Call it once in each turn. Errors: ERR_CORRUPT. */
 MUST_USE int result_queue_run(struct result_queue *q);
+
+/* Whether results with this much memory exceed their pool. */
+static inline bool result_queue_borrows(const struct result_queue *q, uint64_t bytes)
+{
+    return bytes > q->ctx->options.results_bytes_max;
+}
 
 /* Whether result_queue_run has work to do. */
 static inline bool result_queue_busy(const struct result_queue *q)

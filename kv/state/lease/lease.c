@@ -280,6 +280,18 @@ static struct index_range keys_range(const struct lease *lease, struct arena *a)
                                 bytes_of(end, last.size + 1)};
 }
 
+/* Whether copying the lease's keys would take more than one step. */
+static bool keys_exceed_step(const struct state *s, const struct lease *lease)
+{
+    uint64_t work = (uint64_t) lease->keys.count * KEY_UNITS;
+    struct bytes key = {0};
+    for (size_t i = 0; i < lease->keys.count && work <= s->options.step; i++) {
+        key = lease_keys_after(&lease->keys, key);
+        work += key.size / 1024;
+    }
+    return work > s->options.step;
+}
+
 static ProtobufCMessage *read_ttl(struct run *run, const ProtobufCMessage *message)
 {
     const Api__LeaseTimeToLiveRequest *r = (const Api__LeaseTimeToLiveRequest *) message;
@@ -297,7 +309,7 @@ static ProtobufCMessage *read_ttl(struct run *run, const ProtobufCMessage *messa
     int64_t left_us = lease->ttl * LEASE_SECOND_US - lease_age_us(run->state->leases, lease);
     response->ttl = left_us > 0 ? (left_us - 1) / LEASE_SECOND_US : 0;
     response->grantedttl = lease->ttl;
-    if (r->keys && lease->keys.count > run->state->options.step / KEY_UNITS) {
+    if (r->keys && keys_exceed_step(run->state, lease)) {
         /* Its list may change between two steps. The history of all keys does not. */
         struct span *span = result_span(run->res, &response->base, run->next);
         const struct index_range range = keys_range(lease, &run->state->arena);

@@ -83,6 +83,11 @@ static int key_outcome(struct state *s, const Api__Compare *c, const struct inde
         *ret_outcome = number_matches(c, item) ? OUTCOME_TRUE : OUTCOME_FALSE;
         return OK;
     }
+    if (s->mvcc->wanted_count > 0 && task_budget(&s->task) == 0) {
+        s->task.worth_keeping = true; /* all wanted values are in memory at once, so want no more */
+        *ret_outcome = OUTCOME_UNKNOWN;
+        return OK;
+    }
     int err = mvcc_record(s->mvcc, item->mod, &record);
     if (err == ERR_AGAIN) {
         s->task.work += item->weight / VALUE_UNIT_BYTES;
@@ -185,7 +190,12 @@ static int compare_outcome(struct state *s, const Api__Compare *c, bool first,
         return first ? range_outcome(s, c, ret_outcome) : OK;
     }
     if (index_get(s->mvcc->index, PB_BYTES(c->key), INDEX_LATEST, &item)) {
-        return key_outcome(s, c, &item, ret_outcome);
+        int err = key_outcome(s, c, &item, ret_outcome);
+        if (err == OK && *ret_outcome == OUTCOME_UNKNOWN && first && s->task.worth_keeping) {
+            mvcc_provided_clear(s->mvcc); /* the next step begins at this compare */
+            err = key_outcome(s, c, &item, ret_outcome);
+        }
+        return err;
     }
     *ret_outcome = no_key_outcome(c);
     return OK;
