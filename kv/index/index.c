@@ -14,6 +14,8 @@
 
 STATIC_ASSERT(sizeof(struct index_key) == 40, "the memory of a key is part of the design");
 
+enum { PAST_DOUBLES_BELOW = 256 };
+
 struct index *index_new(void)
 {
     struct index *x = xcalloc(1, sizeof *x);
@@ -24,7 +26,7 @@ struct index *index_new(void)
 void index_past_free(struct index *x, struct index_key *k)
 {
     if (k->past != NULL) {
-        x->bytes -= sizeof *k->past + k->past->capacity * sizeof k->past->revs[0];
+        x->bytes -= heap_size(index_past_size(k->past->capacity));
         free(k->past);
         k->past = NULL;
     }
@@ -33,7 +35,7 @@ void index_past_free(struct index *x, struct index_key *k)
 void index_key_free(struct index *x, struct index_key *k)
 {
     index_past_free(x, k);
-    x->bytes -= sizeof *k + k->size;
+    x->bytes -= heap_size(sizeof *k + k->size);
     free(k);
 }
 
@@ -43,6 +45,7 @@ void index_free(struct index *x)
         return;
     }
     (void) index_shed(x, UINT64_MAX);
+    free(x->orphans.revs);
     free(x);
 }
 
@@ -69,19 +72,21 @@ uint64_t index_size(const struct index *x)
 
 size_t index_memory(const struct index *x)
 {
-    return x->bytes;
+    return x->bytes + x->orphans.count * sizeof x->orphans.revs[0];
 }
 
-/* Room for one more old revision. Most keys that are changed once are changed again soon. */
+/* Room for one more old revision. Most keys that are changed once are changed again soon. A long
+ * past grows in small steps, or a few puts could double the memory of the index. */
 static struct index_past *past_reserve(struct index *x, struct index_key *k)
 {
     struct index_past *p = k->past;
     if (p != NULL && p->count < p->capacity) {
         return p;
     }
-    uint32_t capacity = p == NULL || p->capacity == 0 ? 1 : p->capacity * 2;
-    size_t old = p == NULL ? 0 : sizeof *p + p->capacity * sizeof p->revs[0];
-    size_t size = sizeof *p + capacity * sizeof p->revs[0];
+    uint32_t capacity = p == NULL ? 0 : p->capacity;
+    size_t old = p == NULL ? 0 : heap_size(index_past_size(capacity));
+    capacity += capacity < PAST_DOUBLES_BELOW ? (uint32_t) u64_max(capacity, 1) : capacity / 8;
+    size_t size = index_past_size(capacity);
     p = xrealloc(p, size);
     if (k->past == NULL) {
         p->lease = 0;
@@ -89,7 +94,7 @@ static struct index_past *past_reserve(struct index *x, struct index_key *k)
         p->swept = 0;
     }
     p->capacity = capacity;
-    x->bytes += size - old;
+    x->bytes += heap_size(size) - old;
     k->past = p;
     return p;
 }
@@ -98,9 +103,13 @@ static struct index_past *past_reserve(struct index *x, struct index_key *k)
 static void past_push(struct index *x, struct index_key *k)
 {
     struct index_past *p = past_reserve(x, k);
+    if (k->create < 0) {
+        p->revs[p->count++] = index_key_deleted(k);
+        p = past_reserve(x, k);
+    }
     p->revs[p->count].main = k->main;
     p->revs[p->count].sub = k->sub;
-    p->revs[p->count].tombstone = k->version == 0;
+    p->revs[p->count].tombstone = !index_key_live(k);
     p->revs[p->count].weight = index_key_weight(k) & INT32_MAX;
     p->count++;
 }
@@ -119,16 +128,16 @@ static struct revision key_mod(const struct index_key *k)
 
 static int64_t key_lease(const struct index_key *k)
 {
-    return k->past == NULL || k->version == 0 ? 0 : k->past->lease;
+    return k->past == NULL || !index_key_live(k) ? 0 : k->past->lease;
 }
 
 static void key_old(const struct index_key *k, struct index_old *ret_old)
 {
-    ret_old->live = k->version > 0;
+    ret_old->live = index_key_live(k);
     ret_old->weight = index_key_weight(k);
     ret_old->mod = key_mod(k);
-    ret_old->create = k->create;
-    ret_old->version = k->version;
+    ret_old->create = ret_old->live ? k->create : 0;
+    ret_old->version = ret_old->live ? k->version : 0;
     ret_old->lease = key_lease(k);
 }
 
@@ -148,10 +157,16 @@ static struct revision end_of(int64_t at)
 bool index_key_item(const struct index_key *k, struct revision before, struct index_item *ret_item)
 {
     if (revision_compare(key_mod(k), before) < 0) {
-        if (k->version == 0) {
+        if (!index_key_live(k)) {
             return false;
         }
         *ret_item = key_latest(k);
+        return true;
+    }
+    const struct index_past_rev put = index_key_deleted(k);
+    if (put.main > 0 && revision_compare((struct revision){put.main, put.sub}, before) < 0) {
+        *ret_item = (struct index_item){
+            .key = index_key_bytes(k), .mod = {put.main, put.sub}, .weight = put.weight};
         return true;
     }
     if (k->past == NULL) {
@@ -213,11 +228,11 @@ static struct index_key *key_advance(struct index *x, struct bytes key, struct r
     struct index_key *k = key_hinted(x, key);
     ASSERT(mod.sub >= 0);
     ASSERT(mod.sub <= (int64_t) UINT32_MAX);
-    if (k == NULL || live != (k->version > 0)) {
+    if (k == NULL || live != index_key_live(k)) {
         struct index_path path;
         k = index_tree_find(x, key, &path) ? path.leaf->keys[path.slot]
                                            : index_tree_insert(x, key, &path);
-        if (live != (k->version > 0)) {
+        if (live != index_key_live(k)) {
             index_path_count(x, &path, live, mod.main);
         }
     }
@@ -235,41 +250,70 @@ void index_put(struct index *x, struct bytes key, struct revision mod, int64_t l
                struct index_old *ret_old, struct index_item *ret_new)
 {
     struct index_key *k = key_advance(x, key, mod, true, ret_old);
-    if (k->version == 0) {
+    if (!index_key_live(k)) {
         k->create = mod.main;
+        k->version = 0;
     }
     k->version++;
     key_set_lease(x, k, lease);
     *ret_new = key_latest(k);
 }
 
-bool index_delete(struct index *x, struct bytes key, struct revision mod, struct index_old *ret_old)
+/* Implements index_delete for the key at the end of a path. */
+static bool key_delete(struct index *x, const struct index_path *path, struct revision mod,
+                       struct index_old *ret_old)
 {
-    struct index_path path;
     ASSERT(mod.sub >= 0);
     ASSERT(mod.sub <= (int64_t) UINT32_MAX);
-    if (!index_tree_find(x, key, &path)) {
-        return false;
-    }
-    struct index_key *k = path.leaf->keys[path.slot];
-    if (k->version == 0) {
+    struct index_key *k = path->leaf->keys[path->slot];
+    if (!index_key_live(k)) {
         return false;
     }
     ASSERT(revision_compare(mod, key_mod(k)) > 0);
     key_old(k, ret_old);
-    past_push(x, k);
-    index_path_count(x, &path, false, mod.main);
+    if (k->weight == WEIGHT_GREAT) {
+        past_push(x, k);
+        k->create = 0;
+        k->version = 0;
+    } else {
+        k->create = -k->main;
+        k->version = ((uint64_t) k->sub << 16 | k->weight) & ((UINT64_C(1) << 48) - 1);
+    }
+    index_path_count(x, path, false, mod.main);
     k->main = mod.main;
     k->sub = (uint32_t) mod.sub;
-    k->create = 0;
-    k->version = 0;
-    k->past->lease = 0;
+    key_set_lease(x, k, 0);
     return true;
+}
+
+bool index_delete(struct index *x, struct bytes key, struct revision mod, struct index_old *ret_old)
+{
+    struct index_path path;
+    return index_tree_find(x, key, &path) && key_delete(x, &path, mod, ret_old);
+}
+
+/* Restores a tombstone in as little memory as a delete or a sweep has left it, if it can. */
+static bool tombstone_restore(struct index *x, struct bytes key, const struct index_state *state,
+                              struct index_old *ret_old)
+{
+    struct index_path path;
+    if (!index_tree_find(x, key, &path)) {
+        *ret_old = (struct index_old){.live = false};
+        return index_orphan_add(x, state->mod, state->weight);
+    }
+    bool deleted = key_delete(x, &path, state->mod, ret_old);
+    if (deleted) {
+        index_weigh(x, index_key_bytes(path.leaf->keys[path.slot]), state->weight);
+    }
+    return deleted;
 }
 
 void index_restore(struct index *x, struct bytes key, const struct index_state *state,
                    struct index_old *ret_old)
 {
+    if (state->version == 0 && tombstone_restore(x, key, state, ret_old)) {
+        return;
+    }
     struct index_key *k = key_advance(x, key, state->mod, state->version > 0, ret_old);
     k->create = state->create;
     k->version = (uint64_t) state->version & ((UINT64_C(1) << 48) - 1);

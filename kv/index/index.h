@@ -152,7 +152,7 @@ typedef void index_swept_fn(void *ctx, struct revision revision, uint32_t weight
 bool index_sweep(struct index *x, struct buf *cursor, int64_t at, uint32_t keys, index_swept_fn *fn,
                  void *ctx);
 
-/* For tests: all keys, tombstones and keys of history too; and the bytes allocated, with keys. */
+/* All keys in the tree, also those that are not live; and the bytes that the index takes. */
 uint64_t index_size(const struct index *x);
 size_t index_memory(const struct index *x);
 

@@ -40,11 +40,12 @@ struct index_past {
     struct index_past_rev revs[];
 };
 
-/* A key and its newest revision. */
+/* A key and its newest revision. A tombstone needs neither `create` nor `version`, so it usually
+ * keeps the put that it has deleted there (index_key_deleted), and a delete allocates nothing. */
 struct index_key {
     int64_t main;
-    int64_t create;        /* 0: tombstone */
-    uint64_t version : 48; /* 0: tombstone. A million puts a second take nine years to fill it */
+    int64_t create;        /* 0 or less: tombstone */
+    uint64_t version : 48; /* A million puts a second take nine years to fill it */
     uint64_t weight : 16;
     struct index_past *past;
     uint32_t sub;
@@ -53,6 +54,30 @@ struct index_key {
 };
 
 enum { WEIGHT_GREAT = UINT16_MAX };
+
+static inline bool index_key_live(const struct index_key *k)
+{
+    return k->create > 0;
+}
+
+/* Returns the put that a tombstone holds, which follows all of its past. Its main is 0 or less if
+ * the key holds none. */
+static inline struct index_past_rev index_key_deleted(const struct index_key *k)
+{
+    const uint64_t packed = k->version;
+    return (struct index_past_rev) {-k->create, (uint32_t) (packed >> 16), 0, (uint16_t) packed};
+}
+
+/* Returns what malloc takes for this many bytes. The difference matters for small keys. */
+static inline size_t heap_size(size_t size)
+{
+    return (size + sizeof(size_t) + 15) & ~(size_t) 15;
+}
+
+static inline size_t index_past_size(uint32_t capacity)
+{
+    return sizeof(struct index_past) + capacity * sizeof(struct index_past_rev);
+}
 
 static inline uint32_t index_key_weight(const struct index_key *k)
 {
@@ -93,11 +118,21 @@ struct index_hint {
     struct index_key *key;
 };
 
+/* Tombstones that are all that a compaction has left of their keys, oldest first. No lookup needs
+ * them, so the keys are gone, but a later sweep still has to name them. */
+struct index_orphans {
+    struct index_past_rev *revs;
+    uint32_t named; /* a sweep has named this many of the first ones */
+    uint32_t count;
+    uint32_t capacity;
+};
+
 struct index {
     struct index_node *root;
     uint64_t live;
     uint64_t size;
     size_t bytes; /* of nodes, separators, keys and pasts */
+    struct index_orphans orphans;
     struct index_hint hints[HINTS_COUNT]; /* by hash; a sweep clears them */
 };
 
@@ -161,6 +196,9 @@ void index_path_count(struct index *x, const struct index_path *path, bool live,
 /* The first frees what a key has beside its newest revision, the second the key itself. */
 void index_past_free(struct index *x, struct index_key *k);
 void index_key_free(struct index *x, struct index_key *k);
+
+/* Adds a tombstone to the orphans. Returns false if they have a newer one. */
+bool index_orphan_add(struct index *x, struct revision mod, uint32_t weight);
 
 /* An empty leaf as the whole tree. */
 void index_tree_init(struct index *x);

@@ -25,7 +25,7 @@ static bool scan_leaf(const struct index_leaf *leaf, struct edges e, struct inde
         uint32_t counted = (uint32_t) u64_min(end - i, s->skip);
         uint32_t live = 0;
         for (uint32_t stop = i + counted; i < stop; i++) {
-            live += leaf->keys[i]->version > 0;
+            live += index_key_live(leaf->keys[i]);
         }
         s->skip -= live;
         s->budget -= u64_min(s->budget, counted);

@@ -25,6 +25,35 @@ static void swept(const struct sweep *s, struct index_past_rev rev)
     s->fn(s->ctx, r, rev.weight, rev.tombstone != 0);
 }
 
+bool index_orphan_add(struct index *x, struct revision mod, uint32_t weight)
+{
+    struct index_orphans *o = &x->orphans;
+    if (o->count > 0 && o->revs[o->count - 1].main > mod.main) {
+        return false;
+    }
+    ARRAY_GROW(o->revs, o->count, o->capacity);
+    o->revs[o->count++] =
+        (struct index_past_rev){mod.main, (uint32_t) mod.sub, 1, weight & INT32_MAX};
+    return true;
+}
+
+/* Forgets the orphans before the compaction. Returns false if they are too many for this step. */
+static bool orphans_compact(struct sweep *s)
+{
+    struct index_orphans *o = &s->x->orphans;
+    for (; o->named < o->count && o->revs[o->named].main < s->at; o->named++, s->revisions--) {
+        if (s->revisions == 0) {
+            return false;
+        }
+        swept(s, o->revs[o->named]);
+    }
+    if (o->named == o->count) {
+        free(o->revs);
+        *o = (struct index_orphans){0};
+    }
+    return true;
+}
+
 /* Drops the first revisions of a key's past. */
 static void past_drop(struct index *x, struct index_key *k, uint32_t drop)
 {
@@ -50,7 +79,7 @@ static bool past_compact(struct sweep *s, struct index_key *k)
     struct index_past *p = k->past;
     uint32_t drop; /* the changes at `at` stay: a watcher may start there */
     LOWER_BOUND(drop, p->count, p->revs[drop].main < s->at);
-    int64_t next = drop < p->count ? p->revs[drop].main : k->main;
+    int64_t next = drop < p->count ? p->revs[drop].main : k->create < 0 ? -k->create : k->main;
     if (next > s->at && drop > 0 && p->revs[drop - 1].tombstone == 0) {
         drop--; /* what a read at `at` sees */
     }
@@ -76,14 +105,24 @@ static uint32_t pasts_compact(struct sweep *s, struct index_key *const *keys, ui
     return done;
 }
 
-/* Forgets the newest revision if it is an old tombstone; false when nothing of the key remains. */
-static bool key_compact(const struct sweep *s, const struct index_key *k)
+/* Forgets an old tombstone and the put that it holds. Returns false if the key can go. */
+static bool key_compact(const struct sweep *s, struct index_key *k)
 {
-    if (k->main < s->at && k->version == 0) {
-        s->fn(s->ctx, (struct revision){k->main, k->sub}, index_key_weight(k), true);
+    const struct revision mod = {k->main, k->sub};
+    if (index_key_live(k) || k->main > s->at) {
+        return true;
+    }
+    if (k->create < 0 && index_key_deleted(k).main < s->at) {
+        swept(s, index_key_deleted(k));
+        k->create = 0;
+        k->version = 0;
+    }
+    if (k->main < s->at) {
+        s->fn(s->ctx, mod, index_key_weight(k), true);
         return false;
     }
-    return true;
+    bool alone = k->create == 0 && (k->past == NULL || k->past->count == 0);
+    return !alone || !index_orphan_add(s->x, mod, index_key_weight(k));
 }
 
 /* Compacts the slots [path->slot, end) of the path's leaf. The path is void afterwards. */
@@ -117,6 +156,9 @@ bool index_sweep(struct index *x, struct buf *cursor, int64_t at, uint32_t keys,
 {
     struct sweep s = {x, at, fn, ctx, (uint64_t) keys * REVISIONS_PER_KEY};
     memset(x->hints, 0, sizeof x->hints);
+    if (!orphans_compact(&s)) { /* first, because their keys may have newer revisions by now */
+        return true;
+    }
     while (keys > 0) {
         struct index_path path;
         if (index_tree_find(x, cursor->size > 0 ? buf_bytes(cursor) : bytes_str(""), &path)) {
@@ -159,8 +201,8 @@ static uint64_t leaf_verify(const struct index_leaf *leaf, struct bytes *last)
         struct bytes key = index_key_bytes(k);
         ASSERT(last->data == NULL || bytes_compare(*last, key) < 0);
         ASSERT(index_leaf_lower(leaf, key) == i);
-        ASSERT((k->version == 0) == (k->create == 0));
-        live += k->version > 0;
+        ASSERT(k->create < 0 || (k->version != 0) == (k->create != 0));
+        live += index_key_live(k);
         *last = key;
     }
     return live;

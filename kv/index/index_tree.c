@@ -253,7 +253,7 @@ static void node_free(struct index *x, struct index_node *n)
 
 static void sep_free(struct index *x, struct index_sep *s)
 {
-    x->bytes -= sizeof *s + s->size;
+    x->bytes -= heap_size(sizeof *s + s->size);
     free(s);
 }
 
@@ -265,7 +265,7 @@ static struct index_sep *sep_new(struct index *x, struct bytes left, struct byte
     struct index_sep *s = xmalloc(sizeof *s + size);
     s->size = size;
     memcpy(s->key, right.data, size);
-    x->bytes += sizeof *s + size;
+    x->bytes += heap_size(sizeof *s + size);
     return s;
 }
 
@@ -273,7 +273,7 @@ static uint64_t leaf_live(const struct index_leaf *leaf)
 {
     uint64_t live = 0;
     for (uint32_t i = 0; i < leaf->node.count; i++) {
-        live += leaf->keys[i]->version > 0;
+        live += index_key_live(leaf->keys[i]);
     }
     return live;
 }
@@ -385,7 +385,7 @@ static struct index_key *key_new(struct index *x, struct bytes key)
 {
     ASSERT(key.size <= UINT32_MAX);
     struct index_key *k = xmalloc(sizeof *k + key.size);
-    x->bytes += sizeof *k + key.size;
+    x->bytes += heap_size(sizeof *k + key.size);
     memset(k, 0, sizeof *k);
     k->size = (uint32_t) key.size;
     if (key.size > 0) {
