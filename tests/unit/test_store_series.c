@@ -88,6 +88,18 @@ TEST(test_store_series_rows_in_order_are_never_rewritten)
     assert_false(diary_says("series/LOG", "Compacting") || diary_says("LOG", "Compacting"));
 }
 
+TEST(test_store_series_huge_batch_does_not_fill_one_write_buffer)
+{
+    test_store_open(t, true);
+    write_rows(0, 200, true);
+    test_store_close(t);
+    assert_true(diary_says("series/LOG", "Level-0 table"));
+    test_store_open(t, false);
+    for (uint32_t n = 0; n < 200; n++) {
+        assert_ok(test_store_get(t, row(n)));
+    }
+}
+
 TEST(test_store_series_of_an_old_database_goes_on_and_defragments_in_both)
 {
     struct store_place place = {0};

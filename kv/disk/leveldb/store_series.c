@@ -28,6 +28,8 @@
 #define LEDGER_KEY "~"
 
 enum { MAIN, SERIES, PARTS };
+/* LevelDB copies a batch twice, so the rows of write 1 go in pieces of about this size. */
+enum { PIECE_ROWS = 32768, PIECE_BUFFERS = 2 };
 enum { LEDGER_FORMAT = 1, LEDGER_FRAME = 1 + 4 };
 
 struct store_series {
@@ -38,6 +40,7 @@ struct store_series {
     struct buf begin; /* rows up to here were in the main database before there was a ledger */
 
     /* The writer's. */
+    size_t piece_bytes;
     struct buf end;
     struct buf ledger;
     struct store_batch *batches[PARTS];
@@ -158,6 +161,13 @@ static int store_series_write(struct store *base, const struct store_batch *batc
             }
         }
         batch_add(to, key, value, is_delete);
+        if (to == s->batches[SERIES] &&
+            (store_batch_count(to) >= PIECE_ROWS || store_batch_size(to) >= s->piece_bytes)) {
+            int rc = part_write(s, s->parts[SERIES], to);
+            if (rc != OK) {
+                return rc;
+            }
+        }
     }
     int rc = part_write(s, s->parts[SERIES], s->batches[SERIES]);
     return rc == OK ? commit(s) : rc;
@@ -291,6 +301,7 @@ int store_series_open(const char *path, const struct store_options *options,
     plain.series = 0;
     store_base_init(&s->base, &store_series_ops);
     s->letter = options->series;
+    s->piece_bytes = PIECE_BUFFERS * u64_max(options->write_buffer_size, 1 << 19);
     buf_init(&s->begin, SIZE_MAX / 2);
     buf_init(&s->end, SIZE_MAX / 2);
     buf_init(&s->ledger, SIZE_MAX / 2);
