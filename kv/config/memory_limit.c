@@ -15,15 +15,21 @@
 
 enum { AMPLE_MIB = 1024, LOG_LINE_MAX = 1024 };
 
-/* Returns the number in a file, or UINT64_MAX if it has none, as when it says "max". */
-static uint64_t limit_in(const char *path)
+/* Returns the number after `label` at the start of a line of the file, or UINT64_MAX if there is
+ * none, as when it says "max". */
+static uint64_t limit_in(const char *path, const char *label)
 {
-    char text[32];
+    char text[128];
     FILE *file = fopen(path, "re");
     if (file == NULL) {
         return UINT64_MAX;
     }
-    uint64_t limit = fgets(text, sizeof text, file) == NULL ? 0 : strtoull(text, NULL, 10);
+    uint64_t limit = 0;
+    while (limit == 0 && fgets(text, sizeof text, file) != NULL) {
+        if (strncmp(text, label, strlen(label)) == 0) {
+            limit = strtoull(text + strlen(label), NULL, 10);
+        }
+    }
     (void) fclose(file); /* nothing was written */
     return limit == 0 ? UINT64_MAX : limit;
 }
@@ -31,7 +37,7 @@ static uint64_t limit_in(const char *path)
 /* Returns the lowest limit from `group` up to the top of its hierarchy. A container may have its
  * own group mounted at the top, and then the longer paths do not exist. */
 static uint64_t lowest_limit(const char *root, const char *hierarchy, const char *group,
-                             const char *name)
+                             const char *name, const char *label)
 {
     uint64_t limit = UINT64_MAX;
     for (int size = (int) strlen(group); size >= 0; size--) {
@@ -39,7 +45,7 @@ static uint64_t lowest_limit(const char *root, const char *hierarchy, const char
         if ((group[size] == '/' || group[size] == '\0') &&
             snprintf(path, sizeof path, "%s/sys/fs/cgroup%s%.*s/%s", root, hierarchy, size, group,
                      name) < PATH_MAX) {
-            limit = u64_min(limit, limit_in(path));
+            limit = u64_min(limit, limit_in(path, label));
         }
     }
     return limit;
@@ -55,12 +61,16 @@ static uint64_t cgroup_limit(const char *root, char *line)
         return UINT64_MAX;
     }
     if (controllers[0] == '\0') {
-        return u64_min(lowest_limit(root, "", group, "memory.max"),
-                       lowest_limit(root, "", group, "memory.high"));
+        return u64_min(lowest_limit(root, "", group, "memory.max", ""),
+                       lowest_limit(root, "", group, "memory.high", ""));
     }
-    return strstr(controllers, "memory") == NULL
-               ? UINT64_MAX
-               : lowest_limit(root, "/memory", group, "memory.limit_in_bytes");
+    if (strstr(controllers, "memory") == NULL) {
+        return UINT64_MAX;
+    }
+    /* The statistics also cover the parents that a container cannot see. Version 2 lacks that. */
+    return u64_min(lowest_limit(root, "/memory", group, "memory.limit_in_bytes", ""),
+                   lowest_limit(root, "/memory", group, "memory.stat",
+                                "hierarchical_memory_limit "));
 }
 
 uint64_t memory_limit_read(const char *root)

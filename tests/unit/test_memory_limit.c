@@ -65,6 +65,14 @@ TEST(test_memory_limit_v1_is_found_in_a_container_and_on_a_host)
     assert_int_equal(memory_limit_read(root), 1000);
 }
 
+TEST(test_memory_limit_v1_of_a_hidden_parent_is_in_the_statistics)
+{
+    put("/proc/self/cgroup", "4:memory:/ecs/task/container\n");
+    put("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+    put("/sys/fs/cgroup/memory/memory.stat", "cache 5\nhierarchical_memory_limit 3000\nrss 1\n");
+    assert_int_equal(memory_limit_read(root), 3000);
+}
+
 TEST(test_memory_limit_without_a_number_is_that_of_the_machine)
 {
     const uint64_t machine = memory_limit_read(root);
