@@ -28,6 +28,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} is running out of disk space"}
+      - alert: SynodMemoryAlmostFull
+        expr: synod_state_memory_bytes > 0.7 * (synod_state_memory_max_bytes > 0)
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has used 70% of its memory for keys; at 100% the cluster refuses puts"}
       - alert: SynodWritesStuck
         expr: avg_over_time(synod_writes_stuck[1m]) > 0.5
         for: 1m

@@ -219,6 +219,10 @@
     N(limits, quota_bytes, CONFIG_SIZE, 0, 1024 * 1024 * CONFIG_GIB, 24 * CONFIG_GIB,              \
       "storage quota for keys, values and their history; above it the cluster refuses puts; 0: "   \
       "no quota")                                                                                  \
+    N(limits, memory_bytes, CONFIG_SIZE, 0, 1024 * 1024 * CONFIG_GIB, 0,                           \
+      "memory that the node may use; 0: the limit of its cgroup or machine")                       \
+    B(limits, memory_alarm, true,                                                                  \
+      "refuse puts before keys and leases fill that memory, and deletes that would not fit")       \
     N(limits, history_keep_ms, CONFIG_DURATION, 0, 365 * UINT64_C(86400000), 0,                    \
       "automatically compact revisions older than this; 0: off")                                   \
     N(limits, history_keep_revisions, CONFIG_COUNT, 0, UINT64_C(1000000000000), 0,                 \
@@ -291,6 +295,7 @@
     X(limits.apply_lag_max)                                                                        \
     X(limits.snapshot_bytes_per_second)                                                            \
     X(limits.quota_bytes)                                                                          \
+    X(limits.memory_alarm)                                                                         \
     X(limits.history_keep_ms)                                                                      \
     X(limits.history_keep_revisions)                                                               \
     X(storage.scrub_bytes_per_second)                                                              \

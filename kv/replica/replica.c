@@ -187,9 +187,11 @@ static void modules_connect(struct replica *r)
 
     r->flusher = (struct flusher) {USES(ctx), USES(output)};
     r->trimmer = (struct trimmer) {USES(ctx), USES(output), USES(flusher)};
+    r->memory = (struct memory_monitor) {USES(ctx), USES(members), USES(meter), USES(writes)};
     r->applier = (struct applier) {USES(ctx),    USES(output),  USES(check),
                                    USES(writes), USES(fetcher), USES(results),
-                                   USES(reads),  USES(flusher), USES(trimmer)};
+                                   USES(reads),  USES(flusher), USES(trimmer),
+                                   USES(memory)};
     r->compactor = (struct compactor) {USES(ctx), USES(members), USES(calls), USES(writes)};
     r->verifier = (struct verifier) {USES(ctx)};
     r->disk = (struct disk_monitor) {USES(ctx),     USES(members), USES(calls),   USES(flusher),
@@ -202,7 +204,8 @@ static void modules_connect(struct replica *r)
     r->defragmenter = (struct defragmenter) {USES(ctx),   USES(members), USES(output),
                                              USES(calls), USES(sender),  USES(views)};
     r->space = (struct space_monitor) {USES(ctx),    USES(members), USES(output),      USES(calls),
-                                       USES(writes), USES(flusher), USES(defragmenter)};
+                                       USES(writes), USES(flusher), USES(defragmenter),
+                                       USES(memory)};
     r->reclaimer = (struct reclaimer) {USES(ctx), USES(members), USES(verifier), USES(space)};
     r->receiver = (struct snapshot_receiver) {USES(ctx),    USES(members), USES(mailbox),
                                               USES(output), USES(space),   USES(reclaimer)};
@@ -362,6 +365,7 @@ void replica_reload(struct replica *r, const struct replica_options *options)
     o->apply_lag_max = options->apply_lag_max;
     o->snapshot_rate = options->snapshot_rate;
     o->space.quota_bytes = options->space.quota_bytes;
+    o->memory_limit = options->memory_limit;
     o->compaction = options->compaction;
     o->priority = options->priority;
     compactor_reload(&r->compactor);
@@ -692,6 +696,7 @@ static int settle(struct replica *r)
         lessor_run(&r->lessor);
         /* The reclaimer goes first, so that a lack of space which it can end raises no alarm. */
         reclaimer_run(&r->reclaimer, ctx->transfer != TRANSFER_NONE ? r->receiver.bytes : 0);
+        memory_monitor_run(&r->memory);
         space_monitor_run(&r->space);
         progress |= write_queue_run(&r->writes);
         progress |= read_queue_start_round(&r->reads);

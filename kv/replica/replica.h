@@ -83,6 +83,7 @@ struct replica_options {
     uint16_t format_max;
     uint16_t (*format_of)(uint8_t tag);
 
+    uint64_t memory_limit;    /* bytes that the process may use; 0: memory is not watched */
     size_t log_memory_max;    /* bytes of recent values kept */
     uint64_t log_slots_max;   /* widest window */
     uint32_t batch_bytes_max; /* of one value */
@@ -187,6 +188,7 @@ enum formation_phase replica_phase(const struct replica *r);
  * ERR_CONTESTED (another member has another state, and no majority has decided: state_check.h),
  * ERR_DISK_HANGS (disk_status.refusing),
  * ERR_NO_SPACE_QUOTA (a write without a session that NOSPACE refuses),
+ * ERR_TOO_LARGE (a delete without a session for which a member lacks the memory),
  * ERR_FORMAT_OLD (a write without a session whose tag is of a later format than the cluster's),
  * ERR_EXISTS (the call's name is in use), ERR_INVALID (not a client's session, or sequence 0).
  */
@@ -346,6 +348,8 @@ struct disk_measure {
 uint64_t replica_flushed_bytes(const struct replica *r);
 bool replica_disk_measure_due(const struct replica *r); /* at once, not after the usual second */
 void replica_disk_measured(struct replica *r, const struct disk_measure *disk);
+/* Reports the resident memory of the process. Every few seconds is often enough. */
+void replica_memory_measured(struct replica *r, uint64_t resident_bytes);
 
 /* Sets what the pump has found damaged (bits; 0: nothing). The node serves on until
  * disk_status.may_mend; see replica_damage.h. */
@@ -481,6 +485,10 @@ struct space_status {
     uint64_t disk_percent;  /* the node's files and the reserve, of its files and what is free */
     bool of_log_disk;       /* the three figures are those of the log's own disk, which is fuller */
     bool declines_vote;     /* this observer would raise NOSPACE as a voter, so it stays one */
+    uint64_t memory;        /* the bytes of memory that the state takes, without caches */
+    uint64_t memory_max;    /* at this many, a voter raises NOSPACE; 0: memory is not watched */
+    uint64_t memory_percent;
+    bool memory_full;
     enum snapshot_wait snapshot_wait;
     uint64_t snapshot_missing; /* with snapshot_wait: the bytes that the disk lacks */
     uint64_t states_dropped;   /* to make space for a snapshot, since the start */

@@ -44,9 +44,11 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     struct replica_write_args logged = *args;
     struct blob *grant = NULL;
     bool too_new = !members_format_allows(&r->members, args->tag);
-    if (too_new || space_monitor_refuses(&r->space, args)) {
+    bool no_space = !too_new && space_monitor_refuses(&r->space, args);
+    bool too_large = !too_new && !no_space && !memory_monitor_admit(&r->memory, args);
+    if (too_new || no_space || too_large) {
         if (args->session == 0) {
-            return too_new ? ERR_FORMAT_OLD : ERR_NO_SPACE_QUOTA;
+            return too_new ? ERR_FORMAT_OLD : no_space ? ERR_NO_SPACE_QUOTA : ERR_TOO_LARGE;
         }
         /* Another attempt of this command may be applied, or still be in flight. Only the log can
          * tell, so its name goes there without the bytes. Whichever comes first counts (K2, K3). */
@@ -57,6 +59,7 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
         logged.request = blob_bytes(grant);
     }
     struct call *call = call_table_open(&r->calls, args->call, CALL_WRITE, args->deadline_us);
+    call->too_large = too_large;
     write_queue_add(&r->writes, call, &logged);
     blob_unref(grant);
     return OK;
@@ -269,6 +272,11 @@ int replica_transfer(struct replica *r, uint32_t to)
         leadership_choose(&r->leadership, to);
     }
     return err;
+}
+
+void replica_memory_measured(struct replica *r, uint64_t resident_bytes)
+{
+    memory_monitor_measured(&r->memory, resident_bytes);
 }
 
 void replica_disk_measured(struct replica *r, const struct disk_measure *disk)

@@ -50,6 +50,7 @@ struct replica {
 
     /* storage/: the state and the log on the disk. */
     struct flusher flusher;
+    struct memory_monitor memory;
     struct trimmer trimmer;
     struct applier applier;
     struct compactor compactor;

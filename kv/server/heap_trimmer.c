@@ -22,15 +22,29 @@ static size_t resident_bytes(void)
     return bytes;
 }
 
-void heap_trimmer_run(struct heap_trimmer *t, uint64_t now_us)
+/* Each thread has a heap of its own, whose free memory no other thread can use, and whose end no
+ * trim returns. So the peaks of all threads would add up. */
+void heap_trimmer_fit(uint64_t limit)
+{
+    enum { ONE_HEAP_BELOW = 1 << 30, KEPT_SHARE = 64, KEPT_MAX = 256 << 20 };
+    LIBC_TUNE_MALLOC(M_TRIM_THRESHOLD, (int) u64_min(limit / KEPT_SHARE, KEPT_MAX));
+    if (limit < ONE_HEAP_BELOW) {
+        LIBC_TUNE_MALLOC(M_ARENA_MAX, 1);
+        LIBC_TUNE_MALLOC(M_MMAP_THRESHOLD, (int) (2 * limit / KEPT_SHARE));
+    }
+}
+
+uint64_t heap_trimmer_run(struct heap_trimmer *t, uint64_t now_us)
 {
     if (now_us < t->due_us) {
-        return;
+        return 0;
     }
     size_t before_bytes = resident_bytes();
     uint64_t before_us = server_now_us();
     libc_return_memory();
     uint64_t backoff_us = u64_min(PAUSE_FACTOR * (server_now_us() - before_us), PAUSE_MAX_US);
-    bool worthwhile = resident_bytes() + WORTHWHILE_BYTES <= before_bytes;
+    size_t after_bytes = resident_bytes();
+    bool worthwhile = after_bytes + WORTHWHILE_BYTES <= before_bytes;
     t->due_us = now_us + u64_max(PAUSE_MIN_US, worthwhile ? 0 : backoff_us);
+    return after_bytes;
 }

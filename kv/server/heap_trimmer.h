@@ -16,7 +16,12 @@ struct heap_trimmer {
     uint64_t due_us;
 };
 
-/* Trims the heap if that is due. Call it in each turn of the loop. */
-void heap_trimmer_run(struct heap_trimmer *t, uint64_t now_us);
+/* Makes malloc keep less if the process may use only this many bytes. Call it before the threads
+ * start. */
+void heap_trimmer_fit(uint64_t limit);
+
+/* Trims the heap if that is due. Call it in each turn of the loop. Returns the resident bytes
+ * after a trim, and otherwise 0. */
+uint64_t heap_trimmer_run(struct heap_trimmer *t, uint64_t now_us);
 
 #endif

@@ -229,7 +229,10 @@ static void turn(uv_prepare_t *prepare)
     follow_status(s);
     disk_workers_measure(&s->disk, now);
     client_port_flush(&s->clients);
-    heap_trimmer_run(&h->heap, now);
+    uint64_t resident_bytes = heap_trimmer_run(&h->heap, now);
+    if (resident_bytes != 0) {
+        replica_memory_measured(s->context.replica, resident_bytes);
+    }
     if (s->trace != NULL) {
         trace_json_flush(s->trace);
     }

@@ -263,8 +263,9 @@ static bool warning_due(bool *warned, uint64_t percent)
 
 static void log_alarm(const struct alarm *a)
 {
-    const char *why = (a->causes & ALARM_BY_DISK) != 0 ? "has only its reserve left on the disk"
-                                                       : "has reached limits.quota_bytes";
+    const char *why = (a->causes & ALARM_BY_DISK) != 0
+                          ? "has only its reserve left on the disk"
+                          : "has reached limits.quota_bytes or its memory limit";
     if ((a->causes & ALARM_BY_MEMBER) != 0) {
         DIAG_WARN("alarm NOSPACE: node %" PRIu64 " %s; the cluster refuses puts until space is "
                   "freed; 'synod alarm list' says what to do",
@@ -302,13 +303,14 @@ static void log_catching_up(struct status_log *l, const struct space_status *spa
 {
     const char *dir = l->context->dir->path;
     if (space->states_dropped != l->states_dropped) {
-        DIAG_WARN("the disk of %s cannot hold a snapshot next to the old state, so this node has "
-                  "dropped that state; a quorum of other voters has verified a newer one",
+        DIAG_WARN("the memory or the disk of %s cannot hold a snapshot next to the old state, so "
+                  "this node has dropped that state; a quorum of other voters has verified a "
+                  "newer one",
                   dir);
     }
     if (space->snapshot_wait != l->snapshot_wait && space->snapshot_wait == SNAPSHOT_WAIT_SCRUB) {
-        DIAG_INFO("a snapshot fits into %s only without the old state, which this node keeps until "
-                  "the other voters have verified theirs",
+        DIAG_INFO("a snapshot fits into memory and %s only without the old state, which this node "
+                  "keeps until the other voters have verified theirs",
                   dir);
     } else if (space->snapshot_wait != l->snapshot_wait &&
                space->snapshot_wait != SNAPSHOT_WAIT_NONE) {
@@ -343,6 +345,14 @@ static void log_space(struct status_log *l, const struct replica_status *status)
                   "the quota",
                   space->quota_percent);
     }
+    if (warning_due(&l->memory_warned, space->memory_percent) ||
+        (space->memory_full && !l->memory_full)) {
+        DIAG_WARN("keys, history and leases take %" PRIu64 " %% of the %" PRIu64 " MB of memory "
+                  "that this node has for them; at 100 %% a voter stops the cluster's puts; give "
+                  "it more memory, or delete keys and run 'synod compact now'",
+                  space->memory_percent, space->memory_max / MB);
+    }
+    l->memory_full = space->memory_full;
     if (warning_due(&l->disk_warned, space->disk_percent)) {
         bool log = space->of_log_disk;
         DIAG_WARN("the disk of %s%s is filling up: %" PRIu64 " MB are free, and below %" PRIu64

@@ -31,6 +31,8 @@ struct status_log {
     bool hangs;
     bool declines_vote;
     bool quota_warned;
+    bool memory_warned;
+    bool memory_full;
     bool disk_warned;
     bool open_warned;
     bool ready;

@@ -105,13 +105,13 @@ static uint64_t credit(const struct why_quorum *q)
            (uint64_t) why_has_begun(q->witness) << 29 | q->heard;
 }
 
-static bool is_stuck(const Api__StatusResponse *status)
+static bool has_error(const Api__StatusResponse *status, const char *beginning)
 {
-    bool stuck = false;
+    bool found = false;
     for (size_t i = 0; i < u64_min(status->n_errors, ERRORS_MAX); i++) {
-        stuck = stuck || refusal_begins(status->errors[i], REFUSAL_STUCK);
+        found = found || refusal_begins(status->errors[i], beginning);
     }
-    return stuck;
+    return found;
 }
 
 struct why_quorum why_quorum(const struct why_views *views)
@@ -122,7 +122,7 @@ struct why_quorum why_quorum(const struct why_views *views)
         if (v->known != NULL) {
             const struct why_quorum q = quorum_at(v);
             best = best.witness == NULL || credit(&q) > credit(&best) ? q : best;
-            stuck += is_stuck(v->status);
+            stuck += has_error(v->status, REFUSAL_STUCK);
         }
     }
     best.stuck = stuck;
@@ -197,17 +197,32 @@ const char *why_round_trips(const Api__ConfigurationResponse *known, struct aren
     return text[0] == '\0' ? "-" : text;
 }
 
-/* The warning comes early, because caches and buffers may take half of a small limit. */
-static void explain_memory(struct findings *list, const char *who,
-                           const Api__ConfigurationResponse *known)
+#define MEMORY_ADVICE                                                                              \
+    "give the node more memory, or delete keys with 'synod del KEY --prefix --in-parts' and then " \
+    "run 'synod compact now'"
+
+/* A node without the memory alarm reports no percentage. Nothing protects it, so its warning comes
+ * earlier. */
+static void explain_memory(struct findings *list, const char *who, const struct why_view *view)
 {
     enum { INDEX_PERCENT_MAX = 40, MIB = 1 << 20 };
-    if (known->memory_limit != 0 &&
-        known->index_memory >= known->memory_limit / 100 * INDEX_PERCENT_MAX) {
+    const Api__ConfigurationResponse *known = view->known;
+    const uint64_t percent = view->status->synod_memory_percent;
+    if (has_error(view->status, REFUSAL_MEMORY)) {
+        findings_add(list, FINDING_PROBLEM, who,
+                     REFUSAL_MEMORY ": its limit of %" PRIu64 " MiB has no room for more keys, "
+                     "history or leases; " MEMORY_ADVICE,
+                     known->memory_limit / MIB);
+    } else if (percent >= WHY_NEARLY_FULL_PERCENT) {
+        findings_add(list, FINDING_WARNING, who,
+                     "the memory for keys is %" PRIu64 " %% full, and at 100 %% the cluster "
+                     "refuses puts; " MEMORY_ADVICE,
+                     percent);
+    } else if (percent == 0 && known->memory_limit != 0 &&
+               known->index_memory >= known->memory_limit / 100 * INDEX_PERCENT_MAX) {
         findings_add(list, FINDING_WARNING, who,
                      "the key index takes %" PRIu64 " MiB of the %" PRIu64 " MiB that this node "
-                     "may use, so it may run out of memory; give it more, or delete keys in small "
-                     "ranges and drop old revisions with 'synod compact REV'",
+                     "may use, so it may run out of memory; " MEMORY_ADVICE,
                      known->index_memory / MIB, known->memory_limit / MIB);
     }
 }
@@ -231,7 +246,7 @@ void why_health(struct findings *list, const char *who, const struct why_view *v
                          "%.60s; if nothing else explains it, check that large packets pass "
                          "between this node and the others in both directions (MTU)",
                          error);
-        } else if (strcmp(error, REFUSAL_NO_LEADER) != 0) {
+        } else if (strcmp(error, REFUSAL_NO_LEADER) != 0 && strcmp(error, REFUSAL_MEMORY) != 0) {
             findings_add(list, FINDING_PROBLEM, who, "%.2000s; its log says what to do", error);
         }
     }
@@ -243,7 +258,7 @@ void why_health(struct findings *list, const char *who, const struct why_view *v
                      "the state differs from that of another node, so clients are refused until a "
                      "majority has decided; start the nodes that are down");
     }
-    explain_memory(list, who, view->known);
+    explain_memory(list, who, view);
     uint64_t percent = u64_max(status->synod_quota_percent, status->synod_disk_percent);
     if (percent >= WHY_NEARLY_FULL_PERCENT) {
         findings_add(list, FINDING_WARNING, who,

@@ -7,27 +7,14 @@ import pytest
 
 from cgroups import MIB, LimitedCluster
 from load import BENCH
-from synod_cluster import OK, PATIENCE, Cluster, Skip, wait_for
+from synod_cluster import OK, PATIENCE, REFUSED, STEADY, Cluster, wait_for
 
 PATIENT = {"timing": {"request_timeout_ms": "5m"}}
 real_malloc = pytest.mark.skipif(os.environ.get("BUILD") in ("asan", "tsan"), reason="a sanitizer has its own malloc")
 
 
-def start_with_limit(c, limit):
-    """The node sees this limit in a mount namespace of its own. The kernel does not enforce it."""
-    script = (
-        "mount -t tmpfs none /sys/fs/cgroup; mkdir /sys/fs/cgroup/memory; "
-        f'echo {limit} | tee /sys/fs/cgroup/memory.max >/sys/fs/cgroup/memory/memory.limit_in_bytes; exec "$@"'
-    )
-    limited = ["unshare", "--map-root-user", "--mount", "sh", "-ec", script, "sh"]
-    if subprocess.call([*limited, "true"]) != 0:
-        raise Skip("a mount namespace needs root or user namespaces")
-    c[1].spawn([*limited, *c[1].command_line((), None)])
-    c.wait_ready()
-
-
-def one_node():
-    return Cluster(nodes=1, sections=PATIENT)
+def one_node(**limits):
+    return Cluster(nodes=1, sections=PATIENT | ({"limits": limits} if limits else {}))
 
 
 def fill(c, flags):
@@ -43,9 +30,9 @@ def test_large_puts_stay_within_the_limit():
         c[1].says("memory is limited to 96 MiB")
 
 
-def test_why_warns_when_the_index_nears_the_limit():
-    with one_node() as c:
-        start_with_limit(c, 16 * MIB)
+def test_why_warns_without_the_alarm_too():
+    with one_node(memory_bytes="16MiB", memory_alarm="false") as c:
+        c.start()
         fill(c, "--total 5000 --key-size 1000")
         assert b"key index" not in c.cli("why").stdout
         fill(c, "--total 7000 --key-size 1000")
@@ -64,3 +51,47 @@ def test_memory_returns_after_a_delete_and_a_compaction():
         fill(c, "--total 1")  # deletes at the compact revision would stay
         assert c.cli("compact", c[1].metric("etcd_debugging_mvcc_current_revision"), flags=patient).returncode == OK
         wait_for(lambda: c[1].memory()[0] < full - 50 * MIB, "the memory to return", 4 * PATIENCE)
+
+
+def test_full_memory_raises_the_alarm_and_the_way_out_fits():
+    """Only node 1 has a limit, and the clients talk to node 2."""
+    with LimitedCluster({1: 64 * MIB}, nodes=2, sections=STEADY) as c:
+        c.start()
+        c.fill()
+        assert b"n1: memory is full" in c.cli("why").stdout
+        assert c[1].metric("synod_state_memory_bytes") >= c[1].metric("synod_state_memory_max_bytes") > 0
+        refused = c.cli("del", "k", "--prefix", node=2)
+        assert refused.returncode == REFUSED and b"--in-parts" in refused.stderr, refused
+        keys = c.cli("get", "k", "--prefix", "--count-only").stdout
+        assert c.cli("del", "k", "--prefix", "--in-parts", node=2).stdout == keys
+        c.restart(1)
+        assert c.has_alarm()
+        assert c.cli("compact", "now").returncode == OK
+        wait_for(lambda: not c.has_alarm(), "the alarm to clear")
+        c.fill()
+
+
+def test_a_node_that_is_nearly_full_catches_up_by_snapshot():
+    with LimitedCluster({1: 80 * MIB}, sections=STEADY | {"limits": {"log_keep_entries": 200}}) as c:
+        c.start()
+        assert all(c.put_keys(seed) and c.wait_equal() for seed in range(1, 10))
+        last = c[1].metric("synod_log_last_index") + 20
+        assert c[1].stop() == OK
+        more = [BENCH, "put", "--endpoints", c[2].endpoint, "--total=200", "--clients=1"]
+        while any(c[i].metric("synod_log_first_index") <= last for i in (2, 3)):
+            subprocess.run(more, capture_output=True, check=True)
+        c.start(1)
+        c.wait_equal()
+        c[1].says("has dropped that state")
+        assert c.oom_kills() == 0
+
+
+def test_a_delete_in_parts_shrinks_them_and_stays_in_its_range():
+    with one_node(memory_bytes="20MiB") as c:
+        c.start()
+        fill(c, "--total 4000 --key-size 1000 --value-size 8")
+        assert b"warning: n1: the memory for keys is 8" in c.cli("why").stdout
+        assert c.cli("del", f"k{1:0999}", f"k{3999:0999}", "--in-parts").stdout == b"3998\n"
+        assert c.cli("del", f"k{0:0999}", "--in-parts").stdout == b"1\n"
+        assert c.cli("del", "none", "--prefix", "--in-parts").stdout == b"0\n"
+        assert c.cli("get", "k", "--prefix", "--keys-only").stdout.decode() == f"k{3999:0999}\n"

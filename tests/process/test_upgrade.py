@@ -19,9 +19,10 @@ from pathlib import Path
 
 import pytest
 
+from cgroups import MIB, LimitedCluster
 from interface import upgrade_sources
 from load import BENCH, check, wait_for_entry
-from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, ROOT, SYNOD, Cluster, free_ports, synod,
+from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, ROOT, STEADY, SYNOD, Cluster, free_ports, synod,
                            wait_for)
 
 SOURCES = ["Makefile", "mk", "scripts/install-deps", "base", "consensus", "proto", "net", "kv"]
@@ -460,3 +461,21 @@ def test_file_of_a_newer_version_is_no_damage():
             rest[at] = 9
             path.write_bytes(crc32c(rest) + rest)
             is_refused(c, number, f"{path.name} has version 9, and this program reads version 1")
+
+
+def test_memory_alarm_among_old_programs_and_through_a_rollback():
+    with LimitedCluster({1: 48 * MIB}, nodes=2, sections=STEADY) as c:
+        c[1].start()
+        c.program = old("1.2.0")
+        c.start(2)
+        c.fill()
+        assert "n1: memory is full" in run(c, "why", REFUSED, c.program)
+        assert "--in-parts" in run(c, "del k --prefix", REFUSED, node=1)
+        c.wait_equal()
+        install(c, old("1.2.0"), 1)
+        wait_for(lambda: not c.has_alarm(), "the old program to clear the alarm")
+        c.put("a", "1")
+        install(c, SYNOD, 1)
+        wait_for(c.has_alarm, "the alarm to return")
+        c.wait_equal()
+        assert c.oom_kills() == 0

@@ -134,6 +134,11 @@ static void write_space(const struct replica_status *s, struct buf *out)
          "Free space on the data disk, or on the log disk if that is fuller.", s->space.disk_free},
         {"synod_disk_reserve_bytes", GAUGE, "With less than this free, a voter raises NOSPACE.",
          s->space.disk_reserve},
+        {"synod_state_memory_bytes", GAUGE,
+         "Memory for keys, their history and leases, without caches and buffers.", s->space.memory},
+        {"synod_state_memory_max_bytes", GAUGE,
+         "At this much state memory, a voter raises NOSPACE; 0 if limits.memory_alarm is off.",
+         s->space.memory_max},
     };
     const char *name = "synod_alarms";
     uint64_t nospace = 0;

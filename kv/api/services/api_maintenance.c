@@ -25,7 +25,7 @@ static void add_errors(struct api *a, const struct replica_status *status, const
                        Api__StatusResponse *response)
 {
     const struct consensus_status *c = &status->consensus;
-    char **errors = arena_alloc(api_arena(a), (6 + status->alarms_count) * sizeof *errors);
+    char **errors = arena_alloc(api_arena(a), (7 + status->alarms_count) * sizeof *errors);
     response->errors = errors;
     if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
         errors[response->n_errors++] = REFUSAL_NO_LEADER;
@@ -58,6 +58,9 @@ static void add_errors(struct api *a, const struct replica_status *status, const
                         : "");
     } else if (status->stateless) {
         errors[response->n_errors++] = "state lost: waiting for a peer that has one";
+    }
+    if (status->space.memory_full) {
+        errors[response->n_errors++] = REFUSAL_MEMORY;
     }
     if (status->space.declines_vote) {
         errors[response->n_errors++] = "too little disk space to become a voter";
@@ -105,6 +108,7 @@ Api__StatusResponse *api_status_response(struct api_call *call)
     response->synod_incarnation = status.incarnation;
     response->synod_configuration = c->configuration;
     response->synod_quota_percent = status.space.quota_percent;
+    response->synod_memory_percent = status.space.memory_percent;
     response->synod_scrub_rounds = figures.scrub_rounds;
     response->synod_scrub_percent = figures.scrub_percent;
     response->synod_disk_percent = status.space.disk_percent;

@@ -75,6 +75,7 @@ static int run_list(struct cli *cli, const struct cli_args *args)
         cli_print(cli,
                   "quota: keys and history must fall below 90 %% of limits.quota_bytes; raise it, "
                   "or free up space\n");
+        cli_advise(cli, "a member whose memory is full gives this cause too; 'synod why' says so");
     }
     if (any(list, "disk")) {
         cli_print(cli,
@@ -99,8 +100,8 @@ const struct cli_command cli_alarm_list = {
     .summary = "show why the cluster refuses writes, and what to do",
     .description =
         "Under NOSPACE the cluster refuses puts and new leases; under CORRUPT, all writes. A\n"
-        "member raises NOSPACE when the quota or its disk is full, and clears it once there is\n"
-        "space again. An alarm raised by a client stays until it is disarmed.\n",
+        "member raises NOSPACE when the quota, its disk or its memory is full, and clears it once\n"
+        "there is space again. An alarm raised by a client stays until it is disarmed.\n",
     .examples = "  synod alarm list\n"
                 "  synod alarm list -w json | jq -e '.alarms == null'\n",
     .client = true,

@@ -289,7 +289,8 @@ static const char *describe_errors(struct cli *cli, const struct Api__StatusResp
     const struct {
         const char *name;
         uint64_t percent;
-    } levels[] = {{"quota", s->synod_quota_percent}, {"disk", s->synod_disk_percent}};
+    } levels[] = {{"quota", s->synod_quota_percent}, {"disk", s->synod_disk_percent},
+                  {"memory", s->synod_memory_percent}};
     for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
         if (levels[i].percent >= WHY_NEARLY_FULL_PERCENT) {
             text = cli_format(cli, "%s%s%s at %" PRIu64 " %%", text, text[0] == '\0' ? "" : "; ",

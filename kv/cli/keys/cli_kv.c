@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/cli_range.h"
+#include "kv/cli/keys/delete_parts.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -264,7 +265,7 @@ const struct cli_command cli_get = {
 
 /* ---- del ---- */
 
-enum { DEL_PREFIX, DEL_FROM_KEY, DEL_PREV_KV };
+enum { DEL_PREFIX, DEL_FROM_KEY, DEL_PREV_KV, DEL_IN_PARTS };
 
 static const struct cli_flag del_flags[] = {
     [DEL_PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
@@ -272,6 +273,8 @@ static const struct cli_flag del_flags[] = {
                       NULL},
     [DEL_PREV_KV] = {"prev-kv", 0, FLAG_SWITCH, NULL, "also print the deleted keys and values",
                      NULL},
+    [DEL_IN_PARTS] = {"in-parts", 0, FLAG_SWITCH, NULL,
+                      "delete a large range in many requests, not atomically", NULL},
 };
 
 static int run_del(struct cli *cli, const struct cli_args *args)
@@ -288,6 +291,10 @@ static int run_del(struct cli *cli, const struct cli_args *args)
                  "up to but excluding '%.60s'",
                  args->words[0], args->words[1]);
     }
+    if (code == CLI_OK && v[DEL_IN_PARTS].set) {
+        return del.prev_kv ? cli_fail(cli, CLI_USAGE, "give only one of --in-parts and --prev-kv")
+                           : delete_in_parts(cli, &del);
+    }
     if (code == CLI_OK) {
         code = cli_call(cli, CLIENT_DELETE, true, &del.base,
                         &api__delete_range_response__descriptor, &answer);
@@ -303,7 +310,9 @@ const struct cli_command cli_del = {
     .name = "del",
     .arguments = "KEY [RANGE_END]",
     .summary = "delete a key, or the keys of a range",
-    .description = "Prints how many keys it deleted; 0 is not an error.\n",
+    .description =
+        "Prints how many keys it deleted; 0 is not an error. The cluster refuses a delete for\n"
+        "which a node lacks the memory; --in-parts needs very little.\n",
     .examples = "  synod del greeting\n"
                 "  synod del --prefix user/ --prev-kv\n",
     CLI_FLAGS(del_flags),

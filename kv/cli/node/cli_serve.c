@@ -26,6 +26,7 @@
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/store_dir.h"
 #include "kv/offline/offline.h"
+#include "kv/server/heap_trimmer.h"
 #include "kv/server/server.h"
 #include "net/address.h"
 
@@ -305,6 +306,7 @@ static int serve(struct cli *cli, const struct cli_args *args, struct serve *s)
         DIAG_WARN("%s", store);
     }
     memory_limit_log(s->config, s->options.memory_limit);
+    heap_trimmer_fit(s->options.memory_limit);
     s->cli = cli;
     s->args = args;
     s->options.reload = (struct server_reload_options){.path = args->values[SERVE_CONFIG].text,

@@ -176,6 +176,7 @@ void serve_map_reloaded(const struct config *c, struct server_options *o)
     r->compaction.interval_us = c->timing.compaction_ms * 1000;
     r->compaction.keep_revisions = c->limits.history_keep_revisions;
     r->compaction.keep_us = c->limits.history_keep_ms * 1000;
+    r->memory_limit = c->limits.memory_alarm ? o->memory_limit : 0;
     r->priority = c->priority;
     r->snapshot_rate = c->limits.snapshot_bytes_per_second;
     r->space.quota_bytes = c->limits.quota_bytes;
@@ -210,7 +211,7 @@ static void map_places(struct cli *cli, const struct config *c, const struct cli
 static void map_fitted(struct cli *cli, const struct config *c, const struct cli_args *args,
                        struct server_options *o)
 {
-    o->memory_limit = memory_limit_read("");
+    o->memory_limit = c->limits.memory_bytes != 0 ? c->limits.memory_bytes : memory_limit_read("");
     const struct config fitted = memory_limit_fit(c, o->memory_limit);
     map_limits(&fitted, o);
     serve_map_reloaded(&fitted, o);

@@ -43,6 +43,7 @@ struct call {
     struct blob *request;     /* a read's request; the table frees it */
     struct call_group *group; /* a write's batch, until the command is applied */
     uint32_t position;        /* a write's place in that batch */
+    bool too_large;           /* the write was refused, because it deletes too many keys */
     struct list riders;       /* the keep-alives that wait for a renewal */
     int64_t lease;            /* the lease of a keep-alive */
     int64_t revision;         /* the last revision that a hash covers */

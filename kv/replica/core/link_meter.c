@@ -162,13 +162,14 @@ void link_meter_report(struct link_meter *lm, const struct peer *peer, struct li
     report.blocked = link->blocked;
     report.load = link->load;
     report.carrying = lm->carrying;
+    report.memory_limit = lm->ctx->options.memory_limit;
     link->arrivals = 0;
 
     uint64_t fields[REPORT_FIELDS];
     uint8_t bytes[REPORT_FIELDS * ENC_VARINT_MAX];
     size_t size = 0;
     memcpy(fields, &report, sizeof fields);
-    for (uint32_t i = 0; i < REPORT_FIELDS; i++) {
+    for (uint32_t i = 0; i + (report.memory_limit == 0) < REPORT_FIELDS; i++) {
         size += enc_put_varint(bytes + size, fields[i]);
     }
     struct value *value = value_new_chunk(bytes_of(bytes, size));

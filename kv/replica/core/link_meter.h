@@ -33,15 +33,16 @@ struct link_report {
     uint64_t padded;   /* as in the sender's struct link_record */
     uint64_t load;     /* as in the sender's struct link_record */
     uint64_t blocked;  /* as in the sender's struct link_record */
-    /* These fields describe the sender. All but the first come from leader_review.h. */
-    uint64_t carrying;    /* as in the sender's struct link_meter */
-    uint64_t quorum_us;   /* its round trip to a quorum */
-    uint64_t tested_us;   /* its round trip to a quorum with padded pings */
-    uint64_t surveys;     /* 1: it leads, and wants its followers to test their links */
-    uint64_t moves;       /* how many leaders in a row were replaced for being slow */
-    uint64_t neighbors;   /* the voters that it hears and that hear it, by rank */
-    uint64_t in_majority; /* 1: it belongs to a majority in which all hear each other */
-    uint64_t served;      /* how many of its neighbors belong to such a majority */
+    /* These fields describe the sender. Most come from leader_review.h. */
+    uint64_t carrying;     /* as in the sender's struct link_meter */
+    uint64_t quorum_us;    /* its round trip to a quorum */
+    uint64_t tested_us;    /* its round trip to a quorum with padded pings */
+    uint64_t surveys;      /* 1: it leads, and wants its followers to test their links */
+    uint64_t moves;        /* how many leaders in a row were replaced for being slow */
+    uint64_t neighbors;    /* the voters that it hears and that hear it, by rank */
+    uint64_t in_majority;  /* 1: it belongs to a majority in which all hear each other */
+    uint64_t served;       /* how many of its neighbors belong to such a majority */
+    uint64_t memory_limit; /* as in its struct replica_options; not sent if it is 0 */
 };
 
 enum link_arrival { ARRIVAL_FRAGMENT = 1, ARRIVAL_MESSAGE = 2 };

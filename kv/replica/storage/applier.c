@@ -172,6 +172,9 @@ static int entry_commands(struct applier *a)
         verdict_note(a, &command);
         ASSERT((call == NULL) == (result == NULL));
         if (call != NULL) {
+            if (call->too_large && result->err == ERR_NO_SPACE_QUOTA) {
+                result->err = ERR_TOO_LARGE; /* TAG_REFUSED does not say which space is lacking */
+            }
             write_queue_detach(a->writes, call);
             result_queue_add_write(a->results, call, result);
         }
@@ -204,6 +207,13 @@ static int entry_end(struct applier *a)
     return state_check_applied(a->check, index);
 }
 
+/* Whether the next entry must wait until the changes before it are on the disk. */
+static bool awaits_flush(const struct applier *a)
+{
+    return a->flusher->flushing ? memory_monitor_backlogged(a->memory)
+                                : flusher_starves(a->flusher);
+}
+
 void applier_begin_turn(struct applier *a)
 {
     const uint64_t step = a->ctx->options.state.step;
@@ -228,7 +238,7 @@ int applier_run(struct applier *a, bool *ret_progress)
            (applier_entry_open(a) || state_applied(ctx->state) < log_commit(ctx->log))) {
         if (a->fetcher->wanted_by != WANTED_NONE || a->reads->paused ||
             state_check_waits(a->check) ||
-            (!applier_entry_open(a) && (flusher_starves(a->flusher) || context_switching(ctx)))) {
+            (!applier_entry_open(a) && (awaits_flush(a) || context_switching(ctx)))) {
             break;
         }
         if (a->budget == 0) {
@@ -258,7 +268,7 @@ static bool reading(const struct applier *a)
 bool applier_waits_for_disk(const struct applier *a)
 {
     return reading(a) ||
-           (state_applied(a->ctx->state) < log_commit(a->ctx->log) && flusher_starves(a->flusher));
+           (state_applied(a->ctx->state) < log_commit(a->ctx->log) && awaits_flush(a));
 }
 
 uint64_t applier_read_wait_us(const struct applier *a)

@@ -13,6 +13,7 @@
 
 #include "kv/replica/calls/read_queue.h"
 #include "kv/replica/calls/write_queue.h"
+#include "kv/replica/storage/memory_monitor.h"
 #include "kv/replica/storage/trimmer.h"
 
 struct applier {
@@ -25,6 +26,7 @@ struct applier {
     const struct read_queue *reads;
     const struct flusher *flusher;
     struct trimmer *trimmer;
+    const struct memory_monitor *memory;
 
     uint32_t budget;   /* how many more commands may be applied in this turn */
     uint64_t work_end; /* the value of state_work_done at which this turn stops applying */
@@ -57,7 +59,7 @@ MUST_USE int applier_run(struct applier *a, bool *ret_progress);
 MUST_USE int applier_loaded(struct applier *a, uint64_t load_id, int err,
                             struct entry_list *entries);
 
-/* Whether applying waits for rows, for entries or for a write of the log. */
+/* Whether applying waits for rows, for entries, for a write of the log or for a flush. */
 bool applier_waits_for_disk(const struct applier *a);
 /* Returns for how long the state machine has been waiting for a read of the disk, or 0. */
 uint64_t applier_read_wait_us(const struct applier *a);

@@ -6,6 +6,7 @@
 enum {
     HEADROOM_BUFFERS = 4,  /* times the write buffers of the state, which a transfer leaves free */
     OVERFLOW_TIMEOUT = 20, /* peer timeouts until a failed attempt is forgotten */
+    QUORUM_TIMEOUT = 4,    /* peer timeouts for which a node that lacks memory waits for voters */
     /* A chunk is written whole, so even a tiny disk keeps space for two of the largest. */
     HEADROOM_MIN = 512 * 1024,
 };
@@ -68,6 +69,24 @@ static uint64_t headroom_wanted(const struct reclaimer *c)
     return c->space->measured ? u64_min(bytes, share) : bytes;
 }
 
+/* Whether the index of the snapshot may not fit into memory next to the old one. */
+static bool memory_lacks(const struct reclaimer *c, const struct peer *sender)
+{
+    uint64_t own_bytes = u64_max(space_monitor_snapshot_size(c->space), 1);
+    return !memory_monitor_fits_second_state(c->space->memory,
+                                             sender->state_bytes * 100 / own_bytes);
+}
+
+/* A node that has just returned has not heard all voters yet. If too many stay away, the cluster
+ * needs this node, which can then only hope that both states fit. */
+static bool quorum_expected(struct reclaimer *c)
+{
+    if (c->quorum_until_us == 0 || ask_to_drop_state(c) != SNAPSHOT_WAIT_QUORUM) {
+        c->quorum_until_us = c->ctx->now_us + QUORUM_TIMEOUT * context_peer_timeout_us(c->ctx);
+    }
+    return c->ctx->now_us < c->quorum_until_us;
+}
+
 enum snapshot_plan reclaimer_plan(struct reclaimer *c, const struct peer *sender)
 {
     const struct space_monitor *s = c->space;
@@ -82,6 +101,10 @@ enum snapshot_plan reclaimer_plan(struct reclaimer *c, const struct peer *sender
     c->needed = u64_max(sender->state_bytes, learned) + c->headroom;
     c->wait = SNAPSHOT_WAIT_NONE;
     if (!s->measured || c->needed <= disk->free) {
+        if (memory_lacks(c, sender) && quorum_expected(c)) {
+            c->wait = reclaimer_may_drop_state(c) ? SNAPSHOT_WAIT_NONE : SNAPSHOT_WAIT_SCRUB;
+            return c->wait == SNAPSHOT_WAIT_NONE ? PLAN_DROP_STATE : PLAN_WAIT;
+        }
         c->free_before = disk->free;
         c->overflow_until_us = 0;
         return PLAN_RECEIVE;
@@ -103,6 +126,7 @@ void reclaimer_unneeded(struct reclaimer *c)
 {
     c->wait = SNAPSHOT_WAIT_NONE;
     c->needed = 0;
+    c->quorum_until_us = 0;
 }
 
 bool reclaimer_paused(const struct reclaimer *c)

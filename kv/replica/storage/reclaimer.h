@@ -1,5 +1,5 @@
 /*
- * reclaimer.h - makes space for a new state on a disk that cannot hold two of them
+ * reclaimer.h - makes space for a new state if the disk or the memory cannot hold two of them
  * (docs/internals/state-transfer.md).
  *
  * A node has two kinds of old state: the one that a snapshot is about to replace, and the evidence,
@@ -30,6 +30,7 @@ struct reclaimer {
     uint64_t headroom;          /* the bytes that a transfer leaves free */
     uint64_t free_before;       /* the free bytes when the last transfer began */
     uint64_t overflow_until_us; /* until then, free_before is known to be too little */
+    uint64_t quorum_until_us;   /* a node that lacks memory waits for a quorum until then, or 0 */
 };
 
 enum snapshot_plan { PLAN_RECEIVE, PLAN_DROP_STATE, PLAN_WAIT };

@@ -2,6 +2,7 @@
 #include "kv/replica/storage/space_monitor.h"
 
 #include "base/mem.h"
+#include "kv/state/footprint.h"
 
 enum {
     QUOTA_CLEAR_PERCENT = 90,
@@ -116,6 +117,22 @@ bool space_monitor_measure_due(const struct space_monitor *s)
     return slack > 0 && s->logged_bytes > slack / 4;
 }
 
+/* Returns the causes of this member's own alarm, as far as it has applied the log. */
+static uint8_t causes_logged(const struct context *ctx)
+{
+    const struct alarm *alarms;
+    uint8_t causes = 0;
+    for (uint32_t i = alarms_list(ctx->state, &alarms); i-- > 0;) {
+        causes |= alarms[i].member == ctx->self ? alarms[i].causes : 0;
+    }
+    return causes & ALARM_BY_MEMBER;
+}
+
+static bool memory_full(const struct space_monitor *s)
+{
+    return memory_monitor_full(s->memory, (causes_logged(s->ctx) & ALARM_BY_QUOTA) != 0);
+}
+
 struct space_status space_monitor_status(const struct space_monitor *s)
 {
     struct space_status status = {.quota = s->ctx->options.space.quota_bytes};
@@ -136,7 +153,12 @@ struct space_status space_monitor_status(const struct space_monitor *s)
             status.of_log_disk = true;
         }
     }
-    status.declines_vote = s->ctx->caught_up && disk_known(s) && space_monitor_declines_vote(s);
+    status.memory = footprint_of_state(s->ctx->state);
+    status.memory_max = memory_monitor_state_max(s->memory);
+    status.memory_percent = status.memory_max == 0 ? 0 : status.memory * 100 / status.memory_max;
+    status.memory_full = memory_full(s);
+    status.declines_vote =
+        s->ctx->caught_up && disk_known(s) && !status.memory_full && space_monitor_declines_vote(s);
     return status;
 }
 
@@ -170,30 +192,24 @@ bool space_monitor_declines_vote(const struct space_monitor *s)
 {
     const struct context *ctx = s->ctx;
     const struct alarm *alarms;
-    if (ctx->options.space.log_bytes == 0 || configuration_votes(&s->members->newest, ctx->self)) {
+    if (configuration_votes(&s->members->newest, ctx->self)) {
         return false;
     }
     /* If the voters are short of space themselves, this node's alarm would change nothing. */
+    uint8_t causes = 0;
     for (uint32_t i = alarms_list(ctx->state, &alarms); i-- > 0;) {
-        if ((alarms[i].causes & ALARM_BY_DISK) != 0) {
-            return false;
-        }
+        causes |= alarms[i].causes;
+    }
+    if ((causes & ALARM_BY_QUOTA) == 0 && memory_full(s)) {
+        return true;
+    }
+    if ((causes & ALARM_BY_DISK) != 0 || ctx->options.space.log_bytes == 0) {
+        return false;
     }
     return !disk_known(s) || disk_free(s) < disk_reserve(s) || log_disk_short(s, false);
 }
 
 /* The alarm. */
-
-/* Returns the causes of this member's own alarm, as far as it has applied the log. */
-static uint8_t causes_logged(const struct context *ctx)
-{
-    const struct alarm *alarms;
-    uint8_t causes = 0;
-    for (uint32_t i = alarms_list(ctx->state, &alarms); i-- > 0;) {
-        causes |= alarms[i].member == ctx->self ? alarms[i].causes : 0;
-    }
-    return causes & ALARM_BY_MEMBER;
-}
 
 /* Returns the free bytes beyond the reserve that end an alarm. A defragmentation takes space before
  * it gives any back. */
@@ -225,7 +241,8 @@ static uint8_t causes_found(const struct space_monitor *s)
     uint64_t quota_bytes = ctx->options.space.quota_bytes;
     if (ctx->caught_up) {
         uint64_t limit = quota ? quota_bytes * QUOTA_CLEAR_PERCENT / 100 : quota_bytes;
-        quota = quota_bytes != 0 && state_size_of_puts(ctx->state) >= limit;
+        quota = (quota_bytes != 0 && state_size_of_puts(ctx->state) >= limit) ||
+                memory_monitor_full(s->memory, quota);
     }
     if (disk_known(s)) {
         disk = disk_watched(s) && disk_short(s, disk);

@@ -1,14 +1,18 @@
 /*
- * space_monitor.h - watches the quota and the free space of the disk (docs/guide/space.md).
+ * space_monitor.h - watches the quota, the free disk space and memory (docs/guide/space.md).
  *
  * A voter judges only itself, and puts its verdict into the log as its NOSPACE alarm. The state
  * machine then refuses puts on all nodes alike. The node does not wait for that: it refuses its own
  * clients at once, so that their bytes stay out of the log.
+ *
+ * The causes of an alarm are stored and hashed, and older nodes know only two. So full memory goes
+ * into the log as ALARM_BY_QUOTA, and only the node's status tells them apart.
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_SPACE_MONITOR_H
 #define SYNOD_KV_REPLICA_STORAGE_SPACE_MONITOR_H
 
 #include "kv/replica/storage/defragmenter.h"
+#include "kv/replica/storage/memory_monitor.h"
 
 struct space_monitor {
     struct context *ctx;
@@ -18,6 +22,7 @@ struct space_monitor {
     struct write_queue *writes;
     const struct flusher *flusher;
     struct defragmenter *defragmenter;
+    const struct memory_monitor *memory;
 
     struct disk_measure disk; /* the last measurement */
     bool measured;            /* there has been one */

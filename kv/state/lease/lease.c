@@ -110,6 +110,7 @@ void lease_attach(struct state *s, int64_t id, struct bytes key)
     if (id != 0) {
         struct lease *lease = lease_find(s->leases, id);
         lease_keys_add(&lease->keys, key);
+        s->leases->keys_count++;
         lease->writer = lease->writer == auth_writer(s) ? lease->writer : 0;
     }
 }
@@ -118,6 +119,7 @@ void lease_detach(struct leases *t, int64_t id, struct bytes key)
 {
     if (id != 0) {
         lease_keys_remove(&lease_find(t, id)->keys, key);
+        t->keys_count--;
     }
 }
 

@@ -50,6 +50,7 @@ struct leases {
     const struct list_node *admitted; /* in `all`: how far the caller of a listing is checked */
     uint64_t renewal;       /* the last number given; it never repeats, though an id may */
     uint64_t expiries;
+    uint64_t keys_count;  /* how many keys have a lease */
     uint64_t all_doubted; /* see lease_outlook.c */
 
     struct list all; /* in the order in which this process got them */

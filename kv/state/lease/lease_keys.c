@@ -49,11 +49,13 @@ void lease_keys_add(struct lease_keys *keys, struct bytes key)
     *higher = NULL;
     *link = node;
     keys->count++;
+    keys->bytes += key.size;
 }
 
 /* Frees the node at this link, and merges its two children in its place. */
 static void node_remove(struct lease_keys *keys, struct lease_key **link)
 {
+    keys->bytes -= (*link)->size;
     struct lease_key *lower = (*link)->left;
     struct lease_key *higher = (*link)->right;
     free(*link);

@@ -18,6 +18,7 @@ struct lease_key;
 struct lease_keys {
     struct lease_key *root;
     uint32_t count;
+    uint64_t bytes; /* the total size of the keys */
 };
 
 /* Adds a key that is not in the set. Its bytes are borrowed until it is removed. */

@@ -193,6 +193,8 @@ void mvcc_pause(struct run *run)
     run->paused = true;
     m->hiding = run->next.sub > 0;
     m->revision -= m->hiding;
+    /* state_work does not run during a command, and the last large one may have left many rows. */
+    (void) records_trim(&m->records, (struct records_stored){m->rows_count, m->rows_bytes});
 }
 
 void mvcc_resume(struct mvcc *m)

@@ -12,11 +12,13 @@ with cgroup v2 a cgroup that passes the memory controller on. Otherwise the test
 import contextlib
 import os
 import re
+import subprocess
 import tempfile
 from pathlib import Path
 
 from container import remove_cgroup
-from synod_cluster import Cluster, Skip, wait_for
+from load import BENCH
+from synod_cluster import Cluster, Skip, synod, wait_for
 
 MIB = 1 << 20
 
@@ -82,3 +84,20 @@ class LimitedCluster(Cluster):
         super().close()
         for group in self.groups.values():
             group.close()
+
+    def put_keys(self, seed, count=4000):
+        """Puts new keys of 1,000 bytes that begin with k, and returns whether all were accepted."""
+        flags = f"--total {count} --seed {seed} --key-space 100000000 --key-size 1000 --value-size 8 --timeout 5m"
+        command = [BENCH, "put", "--endpoints", self[self.running()[-1]].endpoint, *flags.split()]
+        return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+    def fill(self):
+        """Puts keys until the cluster raises NOSPACE."""
+        assert not all(self.put_keys(seed) for seed in range(1, 30)), "no put was refused"
+        assert self.oom_kills() == 0
+        wait_for(self.has_alarm, "the alarm")
+
+    def has_alarm(self):
+        result = synod("alarm", "list", "--endpoints", ",".join(self.endpoints))
+        assert result.returncode == 0, result
+        return b"NOSPACE" in result.stdout

@@ -1,0 +1,71 @@
+/* delete_parts.c - see delete_parts.h. */
+#include "kv/cli/keys/delete_parts.h"
+
+#include "kv/cli/keys/pager.h"
+#include "proto/pb.h"
+#include "proto/refusal.h"
+#include "proto/rpc.pb-c.h"
+
+/* Deletes the keys of a page, in smaller parts if the cluster refuses, and adds them to `total`.
+ * Returns whether it has succeeded; otherwise `ret_failure` says why not. */
+static bool delete_page(struct cli *cli, struct pager *pager, const Api__RangeResponse *page,
+                        Api__DeleteRangeResponse *total, struct client_result *ret_failure)
+{
+    const struct client_request call = {.path = CLIENT_DELETE,
+                                        .write = true,
+                                        .timeout_ms = cli->timeout_ms,
+                                        .endpoint = CLIENT_ANY};
+    const ProtobufCBinaryData end = pager->done ? pager->range->range_end : pager->range->key;
+    total->header = page->header;
+    for (size_t first = 0, count = page->n_kvs; first < page->n_kvs;) {
+        Api__DeleteRangeRequest part = API__DELETE_RANGE_REQUEST__INIT;
+        part.key = page->kvs[first]->key;
+        if (count > 1) {
+            part.range_end = first + count < page->n_kvs ? page->kvs[first + count]->key : end;
+        }
+        const struct client_result result = cli_try(cli, call, &part.base);
+        const Api__DeleteRangeResponse *answer =
+            cli_unpack_to(&result, &api__delete_range_response__descriptor, &pager->arena);
+        if (answer != NULL) {
+            total->header = answer->header;
+            total->deleted += answer->deleted;
+            first += count;
+        } else if (count > 1 && (refusal_begins(result.text, REFUSAL_LARGE_DELETE) ||
+                                 result.cause == ERR_NO_SPACE_QUOTA)) { /* a retry gets this one */
+            count /= 2;
+        } else {
+            *ret_failure = result;
+            return false;
+        }
+    }
+    return true;
+}
+
+int delete_in_parts(struct cli *cli, const Api__DeleteRangeRequest *whole)
+{
+    Api__DeleteRangeResponse total = API__DELETE_RANGE_RESPONSE__INIT;
+    Api__RangeRequest range = API__RANGE_REQUEST__INIT;
+    struct pager pager;
+    range.key = whole->key;
+    range.range_end = whole->range_end;
+    range.keys_only = true;
+    pager_init(&pager, &range);
+    int code = cli_connect(cli);
+    while (code == CLI_OK && !pager.done) {
+        struct client_result failure;
+        range.revision = 0;
+        const Api__RangeResponse *page = pager_next(&pager, cli, &failure);
+        if (page == NULL || !delete_page(cli, &pager, page, &total, &failure)) {
+            code = cli_fail_result(cli, &failure);
+        }
+    }
+    if (code == CLI_OK) {
+        cli_print_del(cli, &total);
+    } else if (total.deleted > 0) {
+        cli_note("synod del: note: earlier parts have deleted %lld keys; run the command again for "
+                 "the rest",
+                 (long long) total.deleted);
+    }
+    pager_release(&pager);
+    return code;
+}

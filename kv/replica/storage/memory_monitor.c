@@ -1,0 +1,110 @@
+/* memory_monitor.c - see memory_monitor.h. docs/guide/memory.md has the measurements. */
+#include "kv/replica/storage/memory_monitor.h"
+
+#include "base/mem.h"
+#include "kv/state/footprint.h"
+
+enum {
+    PROGRAM_BYTES = 20 << 20,    /* the program, its threads, and buffers at their smallest */
+    AMPLE_BYTES = 1 << 30,       /* the default caches and buffers grow with the limit up to this */
+    CACHES_SHARE = 10,           /* caches take one part in this many of that */
+    CHANGES_SHARE = 10,          /* a full state leaves one part in this many for changes */
+    OVERHEAD_SHARE = 32,         /* page tables, gaps in the heap and the indexes of tables */
+    STATE_SHARE_MIN = 4,         /* even a tiny node has one part in this many for the state */
+    CHANGES_BYTES_MIN = 1 << 20, /* an overfull node must still be able to delete */
+    BACKLOG_SHARE = 4,
+    CLEAR_PERCENT = 95,
+};
+
+/* Returns the part of a limit that the state and its changes share. */
+static uint64_t usable(uint64_t limit)
+{
+    uint64_t reserve =
+        PROGRAM_BYTES + u64_min(limit, AMPLE_BYTES) / CACHES_SHARE + limit / OVERHEAD_SHARE;
+    return limit - u64_min(limit, reserve);
+}
+
+/* Returns how much a node with this limit has left for changes. */
+static uint64_t changes_max(const struct memory_monitor *m, uint64_t limit)
+{
+    return u64_max(usable(limit), m->held_bytes + CHANGES_BYTES_MIN) - m->held_bytes;
+}
+
+/* Returns the lowest limit that a member has reported, or UINT64_MAX. A voter that is down counts,
+ * because it applies the same entries later. */
+static uint64_t lowest_limit(const struct memory_monitor *m)
+{
+    uint64_t lowest = UINT64_MAX;
+    for (uint32_t i = 0; i < m->members->count; i++) {
+        const struct peer *peer = &m->members->peers[i];
+        const bool own = peer->id == m->ctx->self;
+        const uint64_t limit =
+            own ? m->ctx->options.memory_limit : m->meter->links[peer->slot].report.memory_limit;
+        if (limit != 0 && (own || peer->vote != 0 || members_present(m->members, peer))) {
+            lowest = u64_min(lowest, limit);
+        }
+    }
+    return lowest;
+}
+
+void memory_monitor_run(struct memory_monitor *m)
+{
+    m->state_bytes = footprint_of_state(m->ctx->state);
+    m->held_bytes = u64_max(m->held_bytes, m->state_bytes);
+}
+
+void memory_monitor_measured(struct memory_monitor *m, uint64_t resident_bytes)
+{
+    const uint64_t heap_bytes = resident_bytes - u64_min(resident_bytes, PROGRAM_BYTES);
+    m->held_bytes = u64_max(u64_min(m->held_bytes, heap_bytes), m->state_bytes);
+}
+
+uint64_t memory_monitor_state_max(const struct memory_monitor *m)
+{
+    const uint64_t limit = m->ctx->options.memory_limit;
+    const uint64_t changes = u64_min(limit, AMPLE_BYTES) / CHANGES_SHARE;
+    return u64_max(usable(limit), changes + limit / STATE_SHARE_MIN) - changes;
+}
+
+bool memory_monitor_full(const struct memory_monitor *m, bool alarm)
+{
+    const uint64_t max = memory_monitor_state_max(m);
+    return max != 0 && m->state_bytes >= (alarm ? max / 100 * CLEAR_PERCENT : max);
+}
+
+bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_args *args)
+{
+    if (args->tag == TAG_PUT) {
+        return true;
+    }
+    const uint64_t max = changes_max(m, lowest_limit(m));
+    if (footprint_of_deleting_all(m->ctx->state) <= max) {
+        return true; /* the usual case, which needs no decoding */
+    }
+    const uint64_t bytes = footprint_of_deletes(m->ctx->state, args->tag, args->request);
+    if (bytes > max) {
+        return false;
+    }
+    m->batch_bytes += bytes;
+    if (m->batch_bytes > max / BACKLOG_SHARE) {
+        write_queue_end_batch(m->writes);
+        m->batch_bytes = bytes;
+    }
+    return true;
+}
+
+bool memory_monitor_backlogged(const struct memory_monitor *m)
+{
+    const uint64_t limit = m->ctx->options.memory_limit;
+    return limit != 0 &&
+           footprint_of_unwritten(m->ctx->state) > changes_max(m, limit) / BACKLOG_SHARE;
+}
+
+/* A small state is not worth dropping. The other state may have lost large values but no keys, so
+ * it never counts as smaller. */
+bool memory_monitor_fits_second_state(const struct memory_monitor *m, uint64_t percent)
+{
+    const uint64_t max = memory_monitor_state_max(m);
+    const uint64_t own = footprint_of_state(m->ctx->state);
+    return max == 0 || own <= max / CHANGES_SHARE || 100 + u64_max(percent, 100) <= max * 100 / own;
+}

@@ -1,0 +1,103 @@
+/* footprint.c - see footprint.h. */
+#include "kv/state/footprint.h"
+
+#include "base/mem.h"
+#include "kv/state/lease/lease_internal.h"
+#include "kv/state/mvcc/mvcc.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+enum {
+    LEASE_BYTES = sizeof(struct lease) + 96, /* includes its slots in a map that may double */
+    LEASE_KEY_BYTES = 48,
+    UNWRITTEN_ROW_BYTES = 72, /* a row's place in the ring of records and in the store's batch */
+    TOMBSTONE_BYTES = UNWRITTEN_ROW_BYTES + ROW_RECORD_KEY_SIZE + 8, /* the key comes on top */
+    SAMPLES = 64, /* the size of a range's keys is estimated from at most this many */
+    KEYS_PER_SAMPLE = 16,
+    DECODE_CHUNK = 4096,
+    DECODE_MAX = 1 << 30,
+};
+
+uint64_t footprint_of_state(const struct state *s)
+{
+    return index_memory(s->mvcc->index) + s->mvcc->wide_count * sizeof s->mvcc->wide[0] +
+           leases_count(s) * LEASE_BYTES + s->leases->keys_count * LEASE_KEY_BYTES;
+}
+
+uint64_t footprint_of_unwritten(const struct state *s)
+{
+    const struct records *r = &s->mvcc->records;
+    return state_unwritten(s) + (r->end - r->durable) * UNWRITTEN_ROW_BYTES;
+}
+
+uint64_t footprint_of_deleting_all(const struct state *s)
+{
+    return s->mvcc->keys_bytes + index_live(s->mvcc->index) * TOMBSTONE_BYTES;
+}
+
+static uint64_t of_range(const struct state *s, const Api__DeleteRangeRequest *r)
+{
+    if (r->range_end.len == 0) {
+        return 0; /* one tombstone is about as large as the request */
+    }
+    struct index_scan scan = {.range = {PB_BYTES(r->key), PB_BYTES(r->range_end)},
+                              .before = {INT64_MAX, 0},
+                              .skip = UINT64_MAX,
+                              .budget = UINT64_MAX};
+    (void) index_scan(s->mvcc->index, &scan); /* it only counts, up to the end */
+    const uint64_t count = UINT64_MAX - scan.skip;
+    const uint64_t stride = count / SAMPLES + KEYS_PER_SAMPLE;
+    uint64_t bytes = 0;
+    for (uint64_t done = 0; done < count; done += stride) {
+        struct index_item sample = {0};
+        const uint64_t keys = u64_min(stride, count - done);
+        scan.range.key = PB_BYTES(r->key);
+        scan.skip = done + hash64_mix(count, done) % keys; /* sizes may repeat in a pattern */
+        scan.take = 1;
+        scan.items = &sample;
+        (void) index_scan(s->mvcc->index, &scan);
+        bytes += keys * (TOMBSTONE_BYTES + sample.key.size);
+    }
+    return bytes;
+}
+
+/* The recursion is as deep as transactions nest, which mvcc_check_txn bounds. */
+static uint64_t of_txn(const struct state *s, const Api__TxnRequest *txn)
+{
+    uint64_t branches[2] = {0, 0};
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const bool success = i < txn->n_success;
+        const Api__RequestOp *op = success ? txn->success[i] : txn->failure[i - txn->n_success];
+        if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            branches[success] += of_range(s, op->request_delete_range);
+        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            branches[success] += of_txn(s, op->request_txn);
+        }
+    }
+    return u64_max(branches[0], branches[1]);
+}
+
+static uint64_t of_revoke(const struct state *s, const Api__LeaseRevokeRequest *r)
+{
+    const struct lease *lease = lease_find(s->leases, r->id);
+    return lease == NULL ? 0 : lease->keys.bytes + (uint64_t) lease->keys.count * TOMBSTONE_BYTES;
+}
+
+uint64_t footprint_of_deletes(const struct state *s, uint8_t tag, struct bytes request)
+{
+    if (tag != TAG_DELETE && tag != TAG_TXN && tag != TAG_LEASE_REVOKE) {
+        return 0;
+    }
+    struct arena arena;
+    struct request decoded;
+    uint64_t bytes = 0;
+    arena_init(&arena, DECODE_CHUNK, DECODE_MAX);
+    if (request_decode(tag, request, UINT32_MAX, &arena, &decoded) == OK) {
+        const void *message = decoded.message;
+        bytes = tag == TAG_DELETE ? of_range(s, message)
+                : tag == TAG_TXN  ? of_txn(s, message)
+                                  : of_revoke(s, message);
+    }
+    arena_release(&arena);
+    return u64_min(bytes, footprint_of_deleting_all(s));
+}

@@ -1,0 +1,24 @@
+/*
+ * footprint.h - estimates of the memory that the state machine needs, in bytes.
+ *
+ * They differ from node to node, so the result of a command must never depend on them.
+ */
+#ifndef SYNOD_KV_STATE_FOOTPRINT_H
+#define SYNOD_KV_STATE_FOOTPRINT_H
+
+#include "kv/state/state.h"
+
+/* Returns what only deletes and compactions can free: the keys, their history and the leases. */
+uint64_t footprint_of_state(const struct state *s);
+
+/* Returns what the changes take that are not on the disk yet. */
+uint64_t footprint_of_unwritten(const struct state *s);
+
+/* Returns what the deletion of every key would add to footprint_of_unwritten. */
+uint64_t footprint_of_deleting_all(const struct state *s);
+
+/* Returns what a command would add to footprint_of_unwritten by deleting ranges or revoking a
+ * lease. A transaction counts with its larger branch. Each range takes logarithmic time. */
+uint64_t footprint_of_deletes(const struct state *s, uint8_t tag, struct bytes request);
+
+#endif

@@ -1,0 +1,149 @@
+/*
+ * test_replica_memory.c - what a node refuses when its memory fills, over a scripted engine.
+ */
+#include <stdio.h>
+
+#include "kv/state/session/session.h"
+#include "lab/support/api_make.h"
+#include "proto/rpc.pb-c.h"
+#include "tests/support/test.h"
+#include "tests/support/test_replica.h"
+
+TEST_FIXTURE(node_setup, node_teardown)
+
+/* Such a node has 2 MiB for its state, and 1 MiB for a delete. */
+enum { LIMIT = 8 << 20, KEY_SIZE = 50000, KEYS_MAX = 42, LEASE = 7 };
+
+#define DELETE(from, to) API_DELETE(from, .range_end = API_DATA(to))
+
+static void choose_all(void)
+{
+    node_settle();
+    while (node.engine.chosen < node.engine.proposed_count) {
+        node_choose_next();
+        node_settle();
+    }
+}
+
+static int offer(const void *message, uint64_t session)
+{
+    static uint64_t call;
+    return node_write((struct replica_write_args) {.call = ++call,
+                                                   .deadline_us = UINT64_MAX,
+                                                   .session = session,
+                                                   .sequence = session == 0 ? 0 : 1},
+                      message);
+}
+
+static void write_now(const void *message)
+{
+    assert_ok(offer(message, 0));
+    choose_all();
+}
+
+static void gossip_round(void)
+{
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .hash_index = UINT32_MAX));
+    node_pass(node.options.gossip_us);
+    choose_all();
+}
+
+static void start_full(void)
+{
+    static char key[KEY_SIZE];
+    node.options.memory_limit = LIMIT;
+    node.options.gossip_us = 100000;
+    node.options.flush_us = 1000;
+    node_start_leading();
+    gossip_round();
+    write_now(API_GRANT(LEASE, 1000));
+    for (int i = 0; i < KEYS_MAX; i++) {
+        (void) snprintf(key, sizeof key, "%02d", i);
+        write_now(API_PUT(bytes_of(key, sizeof key), "", .lease = LEASE));
+    }
+    gossip_round();
+    assert_int_equal(offer(API_PUT("a", ""), 0), ERR_NO_SPACE_QUOTA);
+}
+
+static void compact_now(void)
+{
+    write_now(API_COMPACT(node_status().revision));
+    gossip_round();
+}
+
+TEST(test_replica_memory_alarm_has_an_old_cause_and_clears_at_the_revision_of_the_delete)
+{
+    start_full();
+    assert_int_equal(node_status().alarms[0].causes, ALARM_BY_QUOTA);
+    write_now(DELETE("00", "01"));
+    compact_now();
+    assert_true(node_status().space.memory_percent < 100);
+    assert_true(node_status().space.memory_full);
+    write_now(DELETE("0", "1"));
+    assert_int_equal(node_status().alarms_count, 1);
+    compact_now();
+    assert_int_equal(node_status().alarms_count, 0);
+    assert_int_equal(node_status().size_in_use / KEY_SIZE, KEYS_MAX - 1); /* with 9 tombstones */
+}
+
+TEST(test_replica_memory_restart_needs_no_more_and_the_next_compaction_takes_the_tombstones)
+{
+    start_full();
+    write_now(DELETE("0", "1"));
+    compact_now();
+    write_now(DELETE("1", "2"));
+    gossip_round();
+    const uint64_t before = node_status().space.memory;
+    assert_ok(node_restart());
+    node_lead(NODE_SELF);
+    gossip_round();
+    assert_in_range(node_status().space.memory, 1, before);
+    write_now(API_PUT("a", ""));
+    compact_now();
+    assert_int_equal(node_status().size_in_use / KEY_SIZE, KEYS_MAX - 20);
+}
+
+TEST(test_replica_memory_large_deletes_of_every_kind_are_refused)
+{
+    start_full();
+    Api__RequestOp *low = API_OP(DELETE("0", "2"));
+    Api__RequestOp *high = API_OP(DELETE("2", "4"));
+    assert_int_equal(offer(DELETE("0", "3"), 0), ERR_TOO_LARGE);
+    assert_int_equal(offer(API_REVOKE(LEASE), 0), ERR_TOO_LARGE);
+    assert_int_equal(offer(API_TXN(API_ELSE(low, API_OP(API_TXN(API_THEN(high))))), 0),
+                     ERR_TOO_LARGE);
+    assert_ok(offer(DELETE("0", "3"), SESSION_CLIENT_BIT | 1));
+    choose_all();
+    assert_int_equal(node.replies[node.replies_count - 1].err, ERR_TOO_LARGE);
+    assert_int_equal(node_status().keys, KEYS_MAX);
+    write_now(API_TXN(API_THEN(low), API_ELSE(high)));
+    assert_int_equal(node_status().keys, KEYS_MAX - 20);
+}
+
+TEST(test_replica_memory_deletes_that_fit_only_one_by_one_wait_for_the_disk)
+{
+    node.options.flush_bytes = KEY_SIZE;
+    start_full();
+    assert_ok(offer(DELETE("0", "2"), 0));
+    assert_ok(offer(DELETE("2", "4"), 0));
+    node_turn();
+    node_choose_next();
+    while (node_store_write() != 0) {
+    }
+    node_choose_next();
+    assert_non_null(node.flush);
+    assert_int_equal(node_status().keys, KEYS_MAX - 20);
+    node_settle();
+    assert_int_equal(node_status().keys, KEYS_MAX - 40);
+}
+
+TEST(test_replica_memory_reload_turns_the_alarm_and_the_refusal_off)
+{
+    start_full();
+    node.options.memory_limit = 0;
+    replica_reload(node.replica, &node.options);
+    gossip_round();
+    assert_int_equal(node_status().alarms_count, 0);
+    write_now(DELETE("0", "9"));
+    assert_int_equal(node_status().keys, 0);
+}
