@@ -12,7 +12,6 @@
 
 enum { TRIM_PAUSE_FACTOR = 50 }; /* times the duration of the last trim */
 enum { TRIM_PAUSE_MIN_US = 1000 * 1000 };
-enum { KEPT_SHARE = 64, KEPT_MAX = 256 << 20 }; /* the free memory that one heap may keep */
 
 /* Mapped files don't count, because the kernel can drop their pages. */
 static enum pressure measure(uint64_t limit)
@@ -51,11 +50,6 @@ void memory_gauge_run(struct memory_gauge *g, const struct server_context *conte
         returning || watch_hub_borrows_memory(hub) || answer_feeder_borrows_memory(answers);
     if (limit == 0 || (!borrowed && !g->active)) {
         return;
-    }
-    if (!g->active) {
-        /* Rows lie in the heaps of the threads that read them. glibc returns the free end of such
-         * a heap only above this threshold, and never in a trim. */
-        LIBC_TUNE_MALLOC(M_TRIM_THRESHOLD, (int) u64_min(limit / KEPT_SHARE, KEPT_MAX));
     }
     enum pressure pressure = measure(limit);
     const bool due = !returning && context->tick_us >= g->trim_due_us;
