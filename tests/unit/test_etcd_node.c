@@ -125,13 +125,15 @@ TEST(test_etcd_node_without_flags_has_etcds_defaults)
 TEST(test_etcd_node_flags_are_read_as_go_reads_them)
 {
     assert_accepted(translate("-name a --name=b -max-txn-ops=7 --pre-vote=F -debug "
-                              "--quota-backend-bytes -1 "
+                              "--quota-backend-bytes -1 --memory-alarm=false --memory-bytes 9000 "
                               "--experimental-watch-progress-notify-interval 5s --"));
     assert_string_equal(node.data_dir, "b.etcd");
     assert_int_equal(config->limits.txn_ops_max, 7);
     assert_int_equal(config->limits.quota_bytes, 0);
     assert_int_equal(config->timing.watch_progress_ms, 5000);
     assert_false(config->consensus.pre_vote);
+    assert_false(config->limits.memory_alarm);
+    assert_int_equal(config->limits.memory_bytes, 9000);
     assert_string_equal(config->node.log_level, "debug");
 }
 

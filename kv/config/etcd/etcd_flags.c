@@ -74,6 +74,8 @@ static const struct etcd_flag FLAGS[] = {
         "timing.election_ms; timing.request_timeout_ms is twice that, plus 5 s"),
     ROW("pre-vote", SWITCH, "true", "consensus.pre_vote"),
     ROW("quota-backend-bytes", NUMBER, "0", "limits.quota_bytes; 0 means 2 GiB, and -1 no quota"),
+    ROW("memory-bytes", NUMBER, "0", "limits.memory_bytes; etcd lacks this flag"),
+    ROW("memory-alarm", SWITCH, "true", "limits.memory_alarm; etcd lacks this flag"),
     ROW("auto-compaction-mode", TEXT, "periodic", NULL),
     ROW("auto-compaction-retention", TEXT, "0",
         "limits.history_keep_ms or limits.history_keep_revisions"),

@@ -86,6 +86,8 @@ static int translate_numbers(struct etcd_translation *t)
         {"election-timeout", "timing", "election_ms", false},
         {"heartbeat-interval", "timing", "heartbeat_ms", false},
         {"pre-vote", "consensus", "pre_vote", false},
+        {"memory-bytes", "limits", "memory_bytes", true},
+        {"memory-alarm", "limits", "memory_alarm", false},
         {"max-txn-ops", "limits", "txn_ops_max", false},
         {"max-request-bytes", "limits", "request_bytes_max", false},
         {"watch-progress-notify-interval", "timing", "watch_progress_ms", true},
