@@ -8,12 +8,6 @@ enum {
     WINNER_PHASES = 2,
 };
 
-static uint64_t phase_timeout_us(const struct contention *c)
-{
-    const struct engine *e = c->proposals->e;
-    return u64_max(e->options.resend_us, u64_min(2 * c->phase_us, engine_payload_timeout(e)));
-}
-
 static uint64_t backoff_us(struct engine *e, uint64_t duels)
 {
     uint64_t limit_us = e->options.backoff_min_us << u64_min(duels, DOUBLINGS_MAX);
@@ -25,8 +19,7 @@ void contention_on_phase(struct contention *c, struct attempt *a)
     const struct engine *e = c->proposals->e;
     uint64_t took_us = e->now_us - a->timer.began_us;
     if (a->proposer.phase != PROPOSER_PREPARING) {
-        /* A sample has a limit, so that one outage does not stretch all timers for long. */
-        c->phase_us = flow_smooth(c->phase_us, u64_min(took_us, 2 * phase_timeout_us(c)));
+        c->phase_us = flow_smooth(c->phase_us, took_us);
     }
     if (a->proposer.phase == PROPOSER_ACCEPTING && a->bound) {
         slot_picker_note(c->picker, c->proposals, true);
@@ -34,7 +27,7 @@ void contention_on_phase(struct contention *c, struct attempt *a)
         pace_accepted(&c->forwarding->pace, e, (struct pace_cost) {took_us, a->timer.load_bytes});
     }
     a->timer.began_us = e->now_us;
-    a->timer.due_us = e->now_us + phase_timeout_us(c);
+    a->timer.due_us = e->now_us + e->options.resend_us;
 }
 
 /* This may end the attempt, so the loops that call it run backwards. */
@@ -87,7 +80,7 @@ static void on_timeout(struct contention *c, struct attempt *a)
     } else if (a->refused != 0) {
         lose(c, a); /* The acceptors that have not refused may be down. */
     } else {
-        a->timer.due_us = e->now_us + phase_timeout_us(c);
+        a->timer.due_us = e->now_us + e->options.resend_us;
         proposals_repeat(p, a);
     }
 }

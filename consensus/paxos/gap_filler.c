@@ -34,7 +34,11 @@ void gap_filler_watch(struct gap_filler *g, struct proposals *p, const struct ri
     }
     if (stuck && connected) {
         engine_mark(e, MARK_PAXOS_REPAIR);
-        fill_up_to(p, g->last);
+        g->goal = g->last;
+    }
+    /* There may be more gaps than attempts at a time, so the node goes on whenever one closes. */
+    if (connected && first <= g->goal) {
+        fill_up_to(p, g->goal);
     }
     g->slot = first;
     g->last = last;

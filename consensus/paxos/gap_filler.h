@@ -16,6 +16,7 @@
 struct gap_filler {
     uint64_t slot; /* The unfinished slot that is being watched, or 0. */
     uint64_t last; /* The highest slot that was in use when the watch began. */
+    uint64_t goal; /* This node has decided to fill the gaps up to this slot. */
     uint64_t since_us;
     uint64_t due_us; /* When to look again, or UINT64_MAX. */
 };

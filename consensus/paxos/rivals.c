@@ -16,19 +16,17 @@ void rivals_on_heartbeat(struct rivals *r, const struct engine *e, const struct 
     r->phase_us[rank] = u64_min(m->phase_us, engine_payload_timeout(e));
 }
 
-void rivals_observe(struct rivals *r, const struct engine *e, uint64_t last)
+void rivals_observe(struct rivals *r, const struct engine *e, bool waits)
 {
     uint64_t slot = log_commit(e->log) + 1;
     const struct slot *s = log_slot(e->log, slot);
     uint64_t ballot = s == NULL ? 0 : u64_max(s->promised, s->epoch);
-    if (slot > r->last || last == 0) {
-        r->last = last;
+    uint64_t waited_us = e->now_us - r->since_us;
+    if (slot != r->newest.index || !waits) {
         r->since_us = e->now_us;
         r->grace_us = 0;
-    }
-    uint64_t waited_us = e->now_us - r->since_us;
-    if ((slot != r->newest.index || ballot != r->newest.epoch) &&
-        waited_us >= OVERDUE_TIMEOUTS * e->options.election_us) {
+    } else if (ballot != r->newest.epoch &&
+               waited_us >= OVERDUE_TIMEOUTS * e->options.election_us) {
         r->grace_us =
             e->now_us + u64_min(waited_us, GRACE_PAYLOADS_MAX * engine_payload_timeout(e));
     }

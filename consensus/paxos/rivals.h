@@ -19,17 +19,16 @@
 /* Starts as all zero. */
 struct rivals {
     uint64_t phase_us[NODES_MAX]; /* From the newest heartbeat of each peer, by rank. */
-    uint64_t since_us;            /* When the slots up to `last` began to wait. */
-    uint64_t last;
+    uint64_t since_us;            /* When the lowest unfinished slot began to hold up the log. */
     struct log_pos newest; /* The lowest unfinished slot, and the highest ballot seen there. */
     uint64_t grace_us;     /* When the grace of the newest ballot ends. */
 };
 
 void rivals_on_heartbeat(struct rivals *r, const struct engine *e, const struct message *m);
 
-/* Call it after each input, with the highest slot in use. A node that has no quorum passes 0, so
- * that the length of a partition does not count as waiting. */
-void rivals_observe(struct rivals *r, const struct engine *e, uint64_t last);
+/* Call it after each input, and say whether anything waits for the lowest unfinished slot. A node
+ * without a quorum passes false, so that the length of a partition does not count. */
+void rivals_observe(struct rivals *r, const struct engine *e, bool waits);
 
 /* Whether a node that has waited since `since_us` should wait on: the slowest rival has not had the
  * time for this many phases, or a rival's ballot is in its grace. */

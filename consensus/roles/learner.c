@@ -26,11 +26,6 @@ void learner_note_commit(struct learner *n, const struct engine *e, const struct
     }
 }
 
-void learner_pass_over(struct learner *n, uint32_t rank)
-{
-    n->deaf |= UINT64_C(1) << rank;
-}
-
 /* Bitmap by rank of the peers that this node hears, and that hear it. */
 static uint64_t linked(const struct learner *n, const struct engine *e)
 {

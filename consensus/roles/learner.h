@@ -42,7 +42,7 @@ struct learner_peer {
 
 struct learner {
     struct learner_peer peers[NODES_MAX]; /* by rank */
-    uint64_t deaf;                        /* bitmap by rank: it does not hear us, or is too slow */
+    uint64_t deaf;                        /* bitmap by rank: it does not hear us */
     uint64_t peer_commit[NODES_MAX]; /* by rank: highest commit index since its newest heartbeat */
     uint64_t chosen_count; /* slots that became chosen here; lets an engine see that some did */
     uint64_t watch_index;  /* the slot we wait for, known chosen elsewhere; 0: not behind */
@@ -63,9 +63,6 @@ struct learner {
 
 /* The sender of a message knows that all up to `commit` is chosen. */
 void learner_note_commit(struct learner *n, const struct engine *e, const struct message *m);
-
-/* Until its next heartbeat, the learner does not wait for values from the peer with this rank. */
-void learner_pass_over(struct learner *n, uint32_t rank);
 
 /* A slot's chosen value is known: into the log, and into the write if this node lacks it.
  * entry.epoch is a ballot under which it is chosen. Nothing happens when it is known already, or

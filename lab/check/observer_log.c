@@ -12,7 +12,7 @@
 #include "kv/state/session/session.h"
 #include "lab/check/observer_internal.h"
 
-enum { SIZE_MIN = 1024 };
+enum { SIZE_MIN = 64 };
 
 /* Places and records. */
 

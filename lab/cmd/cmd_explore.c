@@ -290,14 +290,14 @@ const struct cmd cmd_explore = {
     .about = "model-check every order of events in a very small cluster",
     .usage = "explore [--engine ENGINE|all] [FLAG...]\n"
              "       synod-sim explore --replay PATH\n"
-             "       synod-sim explore --random [--engine ENGINE|all] [--seconds N] [--seed N]\n"
+             "       synod-sim explore --random [--engine ENGINE] [--seconds N] [--seed N]\n"
              "\n"
              "Model-checks a small cluster of real engines. Within the budgets, it tries\n"
              "every order of deliveries, losses, disk completions, timeouts, proposals and\n"
              "crashes, and checks the properties in each state. The search is breadth-first,\n"
              "so the first violation has a shortest path.\n"
              "\n"
-             "With --random, it tries hundreds of much longer runs a second instead, with held\n"
+             "With --random, it tries hundreds of long runs a second instead, with held\n"
              "links and disks, crashes, reconfigurations and snapshots. It stops at the first\n"
              "violation, and prints that run's steps and seed.\n",
     .notes = "Exit codes: 0 no violation; 1 a violation; 2 usage error; 130 interrupted.\n",

@@ -216,12 +216,14 @@ static void judge_renewal(struct run *r, const struct run_holder *h, int err)
 {
     const struct scenario *s = r->scenario;
     uint64_t took_us = fastest_us(r) - h->sent_us;
-    if (s->renewal_us != 0 && h->tag == TAG_LEASE_RENEW && h->sent_us >= s->answers_us &&
-        (took_us > s->renewal_us || run_unavailable(err))) {
+    bool leaderless = s->leaderless_us != 0 && !engine_has_leader(run_engine(r));
+    uint64_t limit_us = leaderless ? s->leaderless_us : s->renewal_us;
+    if (limit_us != 0 && h->tag == TAG_LEASE_RENEW && h->sent_us >= s->answers_us &&
+        (took_us > limit_us || run_unavailable(err))) {
         run_fail(r, "R11",
                  "a renewal of lease %" PRId64 " ended with %s after %" PRIu64 " us, but the "
                  "script expects an answer within %" PRIu64 " us",
-                 h->lease.id, err_name(err), took_us, s->renewal_us);
+                 h->lease.id, err_name(err), took_us, limit_us);
     }
 }
 

@@ -384,6 +384,7 @@ struct scenario {
     uint32_t overhead_percent; /* expect overhead: bytes sent beyond the payload; 0: any */
     uint64_t settled_us;       /* expect settled: all agree so long after `length`; 0: any */
     uint64_t renewal_us;       /* expect renewals: how long one of a lease may take; 0: any */
+    uint64_t leaderless_us;    /* expect leaderless-renewals: renewal_us for Basic Paxos, or 0 */
     uint32_t last_leader;      /* expect leader: the node that leads at `length`; 0: any */
     uint64_t median_us;        /* expect median: of the latencies until `length`; 0: any */
     bool expect_red;

@@ -66,6 +66,7 @@ const struct field scenario_fields[] = {
     {"expect", "overhead", UNIT_PERCENT, IN(overhead_percent), 1, MILLION, true},
     {"expect", "settled", UNIT_TIME, IN(settled_us), 1, SCENARIO_HOUR_US, true},
     {"expect", "renewals", UNIT_TIME, IN(renewal_us), 1, SCENARIO_HOUR_US, true},
+    {"expect", "leaderless-renewals", UNIT_TIME, IN(leaderless_us), 1, SCENARIO_HOUR_US, true},
     {.line = NULL},
 };
 STATIC_ASSERT(ARRAY_SIZE(scenario_fields) <= FIELDS_MAX, "reader_fields has a flag for each");

@@ -21,7 +21,7 @@ enum {
 
 #define EXPECTATIONS                                                                               \
     "safe, available, gap, answers, voters, writes, leaders, overhead, settled, renewals, "        \
-    "leader, median"
+    "leaderless-renewals, leader, median"
 
 /* The expectations that are one field of scenario_fields, and the keyword before its value. */
 static const struct {
@@ -30,7 +30,7 @@ static const struct {
 } EXPECTED_NUMBERS[] = {
     {"answers", "from"}, {"voters", ""},        {"writes", ""},         {"leaders", ""},
     {"overhead", ""},    {"settled", "within"}, {"renewals", "within"}, {"leader", ""},
-    {"median", "within"},
+    {"median", "within"}, {"leaderless-renewals", "within"},
 };
 
 struct parser {

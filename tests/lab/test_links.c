@@ -249,6 +249,21 @@ TEST(test_links_expectations_fail_only_if_they_are_missed)
     }
 }
 
+TEST(test_links_leaderless_renewals_bind_only_basic_paxos)
+{
+    for (uint32_t i = 0; engine_at(i) != NULL; i++) {
+        struct scenario s;
+        struct run_result r;
+        parse_raft("clients 1 holders 2\nexpect renewals within 1s\n"
+                   "expect leaderless-renewals within 100us",
+                   &s);
+        s.engine = engine_at(i);
+        sim_execute(&s, NULL, &r);
+        assert_int_equal(strstr(r.text, "within 100 us") != NULL, !engine_has_leader(s.engine));
+        scenario_release(&s);
+    }
+}
+
 static double raft_round_trips_per_commit(const char *lines)
 {
     struct scenario s;
