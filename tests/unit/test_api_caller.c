@@ -18,6 +18,8 @@
 #define MAINTENANCE "/etcdserverpb.Maintenance/"
 #define NO_FIELDS AUTH_DISABLE
 #define NO_PASSWORD .options = API_NEW(UserAddOptions, user_add_options, .no_password = true)
+/* This is the hash of "pw" at cost 4. */
+#define HASH "JDJhJDA0JGFiY2RlZmdoaWprbG1ub3BxcnN0dXV5dlBYSWJ1N3hlNi9DRUQyRHpYOHo2U2kwOU1semxX"
 
 static char token[API_TOKEN_TEXT_SIZE + 1];
 
@@ -54,7 +56,7 @@ static int setup(void **state)
     front_start();
     const char *names[] = {"root", "ada", "bob"};
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        call_with_token(AUTH "UserAdd", USER_ADD(names[i], NO_PASSWORD));
+        call_with_token(AUTH "UserAdd", USER_ADD(names[i], .hashedpassword = HASH));
     }
     call_with_token(AUTH "UserGrantRole", USER_GRANT("root", "root"));
     call_with_token(AUTH "UserGrantRole", USER_GRANT("ada", "root"));
@@ -77,6 +79,32 @@ TEST(test_api_caller_token_of_another_cluster_or_from_before_a_repair_is_refused
     }
     api_token_make(front.api, caller_named("root"), token);
     assert_int_equal(read_with_token(), GRPC_OK);
+}
+
+TEST(test_api_caller_signed_token_that_no_login_can_have_made_is_refused)
+{
+    assert_ok(call_as("root", AUTH "UserAdd", USER_ADD("eve", NO_PASSWORD))->status);
+    assert_ok(call_as("root", AUTH "UserGrantRole", USER_GRANT("eve", "root"))->status);
+    const struct caller root = caller_named("root");
+    const struct caller callers[] = {caller_named("eve"),
+                                     {CALLER_NODE, root.login},
+                                     {root.user, 0}};
+    for (size_t i = 0; i < ARRAY_SIZE(callers); i++) {
+        api_token_make(front.api, callers[i], token);
+        assert_int_equal(read_with_token(), GRPC_UNAUTHENTICATED);
+    }
+}
+
+TEST(test_api_caller_token_of_a_future_login_ends_with_its_key)
+{
+    char early[sizeof token];
+    api_token_make(front.api, (struct caller) {caller_named("root").user, 1000}, token);
+    memcpy(early, token, sizeof token);
+    assert_int_equal(read_with_token(), GRPC_OK);
+    assert_ok(call_as("root", AUTH "AuthDisable", AUTH_DISABLE)->status);
+    assert_ok(call_with_token(AUTH "AuthEnable", AUTH_ENABLE)->status);
+    memcpy(token, early, sizeof token);
+    assert_int_equal(read_with_token(), GRPC_UNAUTHENTICATED);
 }
 
 TEST(test_api_caller_token_from_a_newer_state_makes_the_node_catch_up)

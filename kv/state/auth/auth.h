@@ -30,6 +30,9 @@ struct caller auth_login(const struct state *s, struct bytes name, struct bytes 
 /* The name of the user with this number, valid until the next command; empty: there is none. */
 struct bytes auth_user_name(const struct state *s, uint64_t user);
 
+/* Whether a user has this number and a password, and so can log in. */
+bool auth_user_has_password(const struct state *s, uint64_t user);
+
 /*
  * Whether the caller is a user, has the role root, may read a range of keys (as a request gives
  * it), or may renew a lease. While auth is off, everybody may.

@@ -155,6 +155,7 @@ int etcd_auth_import_user(struct etcd_auth_import *import, struct bytes name, st
     struct fact f = {.kind = FACT_USER, .name = name, .number = ++import->users};
     f.since = f.number;
     f.hash = options[OPTION_NO_PASSWORD].number != 0 ? bytes_str("") : user[USER_HASH].bytes;
+    import->has_password = import->has_password || !bytes_empty(f.hash);
     int err = add_fact(import, &f);
     struct reader in;
     struct etcd_field field;
