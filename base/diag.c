@@ -51,9 +51,9 @@ bool diag_json(void)
     return diag_is_json;
 }
 
-void diag_use_journal(void)
+void diag_use_journal(bool journal)
 {
-    diag_is_journal = true;
+    diag_is_journal = journal;
 }
 
 const char *diag_priority(enum diag_level level)

@@ -47,8 +47,8 @@ void diag_set_level(enum diag_level level);
 void diag_set_json(bool json);
 bool diag_json(void);
 
-/* Declares that stderr leads to systemd's journal. Call it before the first thread starts. */
-void diag_use_journal(void);
+/* Declares whether stderr leads to systemd's journal. Call it before the first thread starts. */
+void diag_use_journal(bool journal);
 
 /* Returns the prefix from which the journal takes a line's priority, such as "<4>" (sd-daemon(3)).
  * It is empty unless stderr leads to the journal. */

@@ -162,9 +162,7 @@ int main(int argc, char **argv)
     *(void **) &next_fsync = dlsym(RTLD_NEXT, "fsync");
     *(void **) &next_fdatasync = dlsym(RTLD_NEXT, "fdatasync");
     fill_standard_descriptors();
-    if (stderr_is_journal()) {
-        diag_use_journal();
-    }
+    diag_use_journal(stderr_is_journal());
     libc_keep_memory();
     spare_start();
     process_secret = make_seed(); /* not env.seed, of which clients see something */

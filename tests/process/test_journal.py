@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import socket
 import subprocess
 from pathlib import Path
 
@@ -43,3 +44,20 @@ def test_the_last_line_has_a_priority_unless_stderr_was_redirected(tmp_path, for
         env = os.environ | stream(tmp_path / journal)
         assert subprocess.run(command, stderr=log, env=env, timeout=PATIENCE, check=False).returncode == LOCAL
     assert re.match(start, (tmp_path / "log").read_text())
+
+
+@pytest.mark.parametrize(("output", "stdout"), [("file", "journal"), ("stdout", "file"), ("stdout", "journal")])
+def test_log_outputs_has_priorities_only_if_it_leads_to_the_journal(tmp_path, output, stdout):
+    env = os.environ | stream(tmp_path / "journal")
+    with (
+        socket.create_server(("127.0.0.1", 0)) as taken,  # The node ends because its port is in use.
+        open(tmp_path / "journal", "a") as err,
+        open(tmp_path / stdout, "a") as out,
+    ):
+        url = f"http://127.0.0.1:{taken.getsockname()[1]}"
+        command = [SYNOD, "etcd", "--log-outputs", output, "--listen-peer-urls=http://127.0.0.1:0"]
+        command += ["--listen-client-urls", url, "--advertise-client-urls", url]
+        subprocess.run(command, stdout=out, stderr=err, cwd=tmp_path, env=env, timeout=PATIENCE, check=False)
+    target = stdout if output == "stdout" else output
+    lines = (tmp_path / target).read_text().splitlines()
+    assert {line.startswith("<") for line in lines} == {target == "journal"}, lines

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -33,11 +34,23 @@
 STATIC_ASSERT(sizeof MEMBER_URLS_HTTPS + ETCD_CLIENT_URLS_MAX <= MEMBER_TEXT_SIZE,
               "a member's client text has room for the advertised URLs");
 
+/* The journal's priorities stay only if `fd` leads to the same place as stderr. */
+static void replace_stderr(int fd)
+{
+    struct stat before;
+    struct stat after;
+    if (fstat(STDERR_FILENO, &before) != 0 || fstat(fd, &after) != 0 ||
+        before.st_dev != after.st_dev || before.st_ino != after.st_ino) {
+        diag_use_journal(false);
+    }
+    (void) dup2(fd, STDERR_FILENO); /* Both are open. */
+}
+
 /* The log is written to stderr, so this puts the target in its place. Returns an exit code. */
 static int redirect_log(struct cli *cli, const struct etcd_node *node)
 {
     if (node->log_to_stdout) {
-        (void) dup2(STDOUT_FILENO, STDERR_FILENO); /* both are open */
+        replace_stderr(STDOUT_FILENO);
     }
     if (node->log_file == NULL) {
         return CLI_OK;
@@ -47,8 +60,8 @@ static int redirect_log(struct cli *cli, const struct etcd_node *node)
         return cli_fail(cli, CLI_LOCAL, "cannot open %s for --log-outputs: %s", node->log_file,
                         strerror(errno));
     }
-    (void) dup2(fd, STDERR_FILENO); /* both are open */
-    (void) close(fd);               /* nothing was written */
+    replace_stderr(fd);
+    (void) close(fd); /* nothing was written */
     return CLI_OK;
 }
 
