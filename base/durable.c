@@ -72,6 +72,31 @@ bool durable_write(struct durable_file file, struct bytes content)
     return named && durable_sync_parent(file.path);
 }
 
+bool durable_copy(const char *from, const char *to)
+{
+    uint8_t block[64 << 10];
+    char path[PATH_MAX];
+    struct stat st;
+    const int in = open(from, O_RDONLY | O_CLOEXEC);
+    if (in < 0 || fstat(in, &st) != 0) {
+        return in >= 0 && close_after(in, false);
+    }
+    const struct durable_file copy = {.temporary = to, .mode = st.st_mode & 0777};
+    const int out = open_temporary(copy, path);
+    bool good = out >= 0;
+    for (ssize_t size = 1; good && size != 0;) {
+        size = read(in, block, sizeof block);
+        good = size < 0 ? errno == EINTR : write_all(out, bytes_of(block, (size_t) size));
+    }
+    good = out >= 0 && close_after(out, good && fsync(out) == 0);
+    if (!good) {
+        const int number = errno;
+        (void) unlink(to); /* It would only take space. */
+        errno = number;
+    }
+    return close_after(in, good);
+}
+
 bool durable_rename(const char *from, const char *to)
 {
     return rename(from, to) == 0 && durable_sync_parent(to);

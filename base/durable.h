@@ -24,6 +24,10 @@ struct durable_file {
 /* Gives the file this content atomically. */
 MUST_USE bool durable_write(struct durable_file file, struct bytes content);
 
+/* Copies a file, and syncs the copy's content but not its name. A failure leaves no copy. It sets
+ * the mode only when it creates the file, because some mounts refuse fchmod. */
+MUST_USE bool durable_copy(const char *from, const char *to);
+
 /* Renames a file or directory, whose content is already durable, within its directory. If only the
  * sync fails, the new name is visible but may not survive a power cut. */
 MUST_USE bool durable_rename(const char *from, const char *to);

@@ -18,14 +18,7 @@
 /* Deletes the original only when the copy and its name are durable. */
 static bool move_by_copy(const char *from, const char *to)
 {
-    uv_fs_t copy;
-    int rv = uv_fs_copyfile(NULL, &copy, from, to, 0, NULL);
-    uv_fs_req_cleanup(&copy);
-    if (rv < 0) {
-        errno = -rv;
-        return false;
-    }
-    return durable_sync(to) && durable_sync_parent(to) && unlink(from) == 0;
+    return durable_copy(from, to) && durable_sync_parent(to) && unlink(from) == 0;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): the depth is that of the directory, at most PATH_MAX / 2. */

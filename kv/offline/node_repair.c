@@ -462,11 +462,8 @@ static int copy_log(const char *log, const char *kept, struct error *error)
     while (err == OK && failure >= 0 && uv_fs_scandir_next(&list, &file) == 0) {
         const struct node_path from = node_dir_path(log, file.name);
         const struct node_path to = node_dir_path(kept, file.name);
-        uv_fs_t copy;
         if (file.type != UV_DIRENT_DIR) { /* lost+found */
-            failure = uv_fs_copyfile(NULL, &copy, from.text, to.text, 0, NULL);
-            uv_fs_req_cleanup(&copy);
-            err = failure < 0 ? OK : node_dir_sync(to.text, error);
+            failure = durable_copy(from.text, to.text) ? 0 : uv_translate_sys_error(errno);
         }
     }
     uv_fs_req_cleanup(&list);

@@ -6,10 +6,22 @@
 #include <errno.h>
 #include <signal.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "kv/datadir/node_dir.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
+
+static bool chmod_refused;
+
+int mount_fchmod(int fd, mode_t mode) __asm__("fchmod");
+int mount_fchmod(int fd, mode_t mode)
+{
+    errno = EPERM;
+    return chmod_refused ? -1 : (int) syscall(SYS_fchmod, fd, mode);
+}
 
 static void assert_only_file_holds(const char *dir, const char *text)
 {
@@ -42,5 +54,33 @@ TEST(test_durable_failed_write_keeps_the_old_file_and_names_the_cause)
 
     assert_true(durable_write(file, bytes_str("new")));
     assert_only_file_holds(dir, "new");
+    tempdir_remove(dir);
+}
+
+TEST(test_durable_copy_needs_no_fchmod_and_a_failed_one_leaves_nothing)
+{
+    static uint8_t content[200000];
+    static uint8_t found[sizeof content + 1];
+    char dir[TEMPDIR_PATH_MAX];
+    struct stat st;
+    for (size_t i = 0; i < sizeof content; i++) {
+        content[i] = (uint8_t) (i % 251);
+    }
+    tempdir_make_in_memory(dir);
+    const struct node_path copy = node_dir_path(dir, "copy");
+    assert_ok(node_dir_write(dir, "key", bytes_of(content, sizeof content), NULL));
+    assert_ok(node_dir_write(dir, "copy", bytes_str("a leftover that all may read"), NULL));
+    chmod_refused = true;
+    const bool copied = durable_copy(node_dir_path(dir, "key").text, copy.text);
+    chmod_refused = false;
+    assert_true(copied);
+    assert_int_equal(node_dir_read(dir, "copy", found, sizeof found), sizeof content);
+    assert_memory_equal(found, content, sizeof content);
+    assert_int_equal(stat(copy.text, &st), 0);
+    assert_int_equal(st.st_mode & 0777, 0600);
+
+    assert_false(durable_copy(dir, copy.text));
+    assert_int_equal(errno, EISDIR);
+    assert_false(node_dir_has(dir, "copy"));
     tempdir_remove(dir);
 }

@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "base/durable.h"
 #include "base/mem.h"
@@ -178,11 +177,7 @@ static int make_room(struct archive_writer *w, const struct archive_files *files
 
 static int copy_file(const char *from, const char *to, struct error *error)
 {
-    uv_fs_t request;
-    const int result = uv_fs_copyfile(NULL, &request, from, to, 0, NULL);
-    uv_fs_req_cleanup(&request);
-    errno = -result;
-    return result == 0 && durable_sync(to) ? OK : archive_failed("write", to, error);
+    return durable_copy(from, to) ? OK : archive_failed("write", to, error);
 }
 
 int archive_start_over(struct archive_writer *w, struct staged_base *staged, uint64_t now_us,
