@@ -42,6 +42,8 @@ static int give_up(struct api_call *call, int err)
         cause = "it was read too slowly, and other clients need its memory";
     } else if (err == ERR_STOPPED) {
         cause = "this node is replacing its state with that of a peer";
+    } else if (err == ERR_UNREADABLE || err == ERR_CORRUPT) {
+        cause = "this node's copy of the data is damaged; try another node";
     }
     return api_refuse(call, GRPC_UNAVAILABLE, "the response was cut short: %s", cause);
 }

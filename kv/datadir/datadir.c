@@ -218,9 +218,7 @@ int datadir_open(struct datadir *d, struct error *error)
     warn_of_root(options.dir);
     options.state_damaged = node_dir_has(options.dir, "rebuild");
     options.set_aside = options.state_damaged ? set_aside : NULL;
-    /* LevelDB rewrites files when it opens. */
-    int err = node_dir_has(options.dir, "log/CURRENT") ? look_at_log(options.dir, error) : OK;
-    err = err != OK ? err : node_data_open(&options, &d->data, error);
+    int err = node_data_open(&options, &d->data, error);
     if (options.state_damaged && (err == OK || err == ERR_COMPACTED)) {
         int deleted = node_dir_delete(options.dir, "rebuild", error);
         err = err != OK ? err : deleted;

@@ -14,6 +14,7 @@
 #include "base/diag.h"
 #include "base/enc.h"
 #include "base/hash/crc32c.h"
+#include "base/hash/hash.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "consensus/consensus.h"
@@ -83,6 +84,12 @@ static int check_plain(const char *path, struct error *error)
                               "or a mount point"));
 }
 
+static bool on_files(const struct store_ops *store, const void *device)
+{
+    return device == NULL && store_persists(store);
+}
+
+/* An existing state on files is read-only until reopen_state. */
 static int open_state(const struct node_data_options *o, bool create, struct node_data *data,
                       struct error *error)
 {
@@ -103,6 +110,8 @@ static int open_state(const struct node_data_options *o, bool create, struct nod
     data->state_path = xstrdup(node_dir_path(o->dir, second ? "state2" : "state").text);
     data->spare_path = xstrdup(node_dir_path(o->dir, second ? "state" : "state2").text);
     options.create = create;
+    options.read_only = o->read_only || (!create && on_files(o->state_store, o->device));
+    data->state_on_hold = options.read_only && !o->read_only;
     int err = o->device == NULL ? check_plain(data->state_path, error) : OK;
     if (err == OK && o->device == NULL) {
         err = check_plain(data->spare_path, error);
@@ -116,7 +125,7 @@ static int open_log(const struct node_data_options *o, struct logstore_options o
                     struct node_data *data, struct error *error)
 {
     options.write_buffer_size = o->log_write_buffer;
-    options.read_only = o->read_only;
+    options.read_only = o->read_only || data->log_on_hold;
     options.unlocked = o->unlocked;
     options.device = o->device;
     options.format_max = o->format_max;
@@ -301,7 +310,7 @@ out:
                   cause[0] != '\0'     ? cause
                   : err == ERR_VERSION ? newer
                                        : "it is damaged, or rows are missing");
-        error_set_default_advice(error, store_remedy(err));
+        store_advise(error, store_remedy(err));
     }
     store_iter_free(it);
     return err;
@@ -395,7 +404,7 @@ static int create(const struct node_data_options *o, struct logstore_options log
     if (err != OK) {
         return err;
     }
-    if (half_made && data->rows > 0) {
+    if (half_made && (data->rows > 0 || store_had_leftovers(data->state))) {
         return log_lost(o, error);
     }
     data->created = true;
@@ -448,6 +457,8 @@ static int read_state(const struct node_data_options *o, struct node_data *data,
 static int open_existing(const struct node_data_options *o, struct node_data *data,
                          struct error *error)
 {
+    /* LevelDB rewrites files when it opens, while segments change only with a write. */
+    data->log_on_hold = !o->read_only && on_files(o->log_store, o->device) && has(o, "log/CURRENT");
     int err = open_log(o, (struct logstore_options){0}, data, error);
     if (err == ERR_NOT_FOUND) { /* its directory is there, and nothing in it */
         error_clear(error);
@@ -538,11 +549,6 @@ bool node_data_is_foreign(const char *path, const struct node_key *key)
     return foreign;
 }
 
-static bool on_files(const struct store_ops *store, const void *device)
-{
-    return device == NULL && store_persists(store);
-}
-
 int node_data_own(const struct node_data *data, const char *path, struct error *error)
 {
     uint8_t bytes[OWNER_SIZE];
@@ -589,10 +595,9 @@ static int check_log_end(const struct node_data_options *o, struct node_data *da
                : OK;
 }
 
-/* Leaves a state that fits the log, or an empty one. An error moves nothing, unless it is the
- * disk's. */
-static int mend_state(const struct node_data_options *o, struct node_data *data,
-                      struct error *error)
+/* Succeeds if the state fits the log, or is damaged and may be set aside. Changes no file. */
+static int judge_state(const struct node_data_options *o, struct node_data *data,
+                       struct error *error)
 {
     const struct logstore_recovery *log = &data->recovery;
     uint64_t applied = data->machine == NULL ? 0 : state_applied(data->machine);
@@ -605,18 +610,16 @@ static int mend_state(const struct node_data_options *o, struct node_data *data,
                           "promises",
                           o->dir, data->state_path);
     }
-    if (data->damage == NULL && applied < log->trimmed.index && (applied > 0 || hopeless)) {
+    /* An empty state may be waiting for a snapshot, but then it has never been written to. */
+    if (data->damage == NULL && applied < log->trimmed.index &&
+        (applied > 0 || hopeless || store_had_leftovers(data->state))) {
         error_add(error, ERR_STATE_DAMAGED,
                   "%s ends at entry %" PRIu64 ", but the log begins at %" PRIu64, data->state_path,
                   applied, log->trimmed.index + 1);
         note_damage(data, error);
     }
-    if (data->damage == NULL && o->read_only) {
-        return OK;
-    }
     if (data->damage == NULL) {
-        /* What a crash left of a snapshot, or of the state before it. */
-        return store_destroy(o->state_store, data->spare_path, o->device, error);
+        return OK;
     }
     if (hopeless) {
         return FAIL_ADVISE(error, ERR_COMPACTED, CAUSE("%s", data->damage),
@@ -626,8 +629,82 @@ static int mend_state(const struct node_data_options *o, struct node_data *data,
                                   "restore'",
                                   data->state_path, log->trimmed.index));
     }
-    if (o->set_aside == NULL) {
-        return FAIL(error, ERR_STATE_DAMAGED, "%s", data->damage);
+    return o->set_aside != NULL ? OK : FAIL(error, ERR_STATE_DAMAGED, "%s", data->damage);
+}
+
+static int reopen_log(const struct node_data_options *o, struct node_data *data,
+                      struct error *error)
+{
+    logstore_recovery_release(&data->recovery);
+    logstore_close(data->log);
+    data->log = NULL;
+    data->log_on_hold = false;
+    int err = open_log(o, (struct logstore_options) {0}, data, error);
+    err = err != OK ? err : read_log(data, error);
+    return err != OK ? err : check_log_end(o, data, error);
+}
+
+/* D9: a stale log gets its mark although the start refuses, because a repair may see a copy of the
+ * log without DIR/written. Only a writable log can take the mark. */
+static int judge_log_end(const struct node_data_options *o, struct node_data *data,
+                         struct error *error)
+{
+    int err = check_log_end(o, data, error);
+    if (err == ERR_STALE && data->log_on_hold) {
+        error_clear(error);
+        err = reopen_log(o, data, error);
+    }
+    return err;
+}
+
+/* Every flush rewrites the meta row. Returns 0 if there is none, or if it cannot be read. */
+static uint64_t meta_hash(struct store *state)
+{
+    static const uint8_t key[] = {ROW_META};
+    struct buf row;
+    buf_init(&row, SIZE_MAX / 2);
+    const bool found = store_get(state, bytes_of(key, sizeof key), &row) == OK;
+    const uint64_t hash = found ? hash64_bytes(0, buf_bytes(&row)) : 0;
+    buf_release(&row);
+    return hash;
+}
+
+/* Lets the store recover and clean up. The state machine is not restored again, so the store must
+ * end at the same flush as before. One whose sync had failed may have left the page cache since. */
+static int reopen_state(const struct node_data_options *o, struct node_data *data,
+                        struct error *error)
+{
+    const uint64_t judged = meta_hash(data->state);
+    store_close(data->state);
+    data->state = NULL;
+    int err =
+        store_open(o->state_store, data->state_path, &data->state_options, &data->state, error);
+    if (err == OK && meta_hash(data->state) != judged) {
+        return STORE_FAIL(error, ERR_IO, "cannot read the same rows from %s a second time %s",
+                          data->state_path, store_last_error(data->state));
+    }
+    if (err != ERR_CORRUPT) {
+        return err;
+    }
+    note_damage(data, error);
+    return judge_state(o, data, error);
+}
+
+/* The directory has passed, so its files may change. Leaves writable stores, and a state that fits
+ * the log or is empty. */
+static int take_over(const struct node_data_options *o, struct node_data *data, struct error *error)
+{
+    int err = data->log_on_hold ? reopen_log(o, data, error) : OK;
+    if (err == OK && data->state_on_hold && data->damage == NULL) {
+        err = reopen_state(o, data, error);
+    }
+    data->state_on_hold = false;
+    if (err != OK) {
+        return err;
+    }
+    if (data->damage == NULL) {
+        /* What a crash left of a snapshot, or of the state before it. */
+        return store_destroy(o->state_store, data->spare_path, o->device, error);
     }
     return renew_state(o, data, error);
 }
@@ -653,15 +730,16 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     err = err != OK ? err : check_engine(o, &data, error);
     err = err != OK ? err : check_members(o, &data, error);
     err = err != OK ? err : open_key(o, &data, error);
-    err = err != OK ? err : check_log_end(o, &data, error);
+    err = err != OK ? err : judge_log_end(o, &data, error);
     err = err != OK ? err : check_owner(o, &data, error);
-    err = err != OK ? err : mend_state(o, &data, error);
+    err = err != OK ? err : judge_state(o, &data, error);
+    err = err != OK || o->read_only ? err : take_over(o, &data, error);
     err = err != OK || o->read_only ? err : node_data_own(&data, data.state_path, error);
     if (err == OK && !o->read_only &&
         (err = logstore_bump_incarnation(data.log, &data.incarnation)) != OK) {
         error_add(error, err, "data directory %s: %s: %s", o->dir, err_text(err),
                   logstore_last_error(data.log));
-        error_set_default_advice(error, store_remedy(err));
+        store_advise(error, store_remedy(err));
     }
     if (err != OK) {
         data.log = o->log != NULL ? NULL : data.log;
@@ -737,6 +815,8 @@ int node_fetch_rows(struct store *state, struct replica_fetch *fetch, struct blo
             bytes += row.size;
         } else if (err == ERR_NOT_FOUND) {
             err = OK; /* compacted meanwhile; the replica knows what that means */
+        } else {
+            fetch->count = i + 1;
         }
     }
     buf_release(&row);

@@ -17,6 +17,9 @@
  * A snapshot fills a spare state store, and then takes the place of the old one. So `state` and
  * `state2` take turns: `state2` counts while logstore_snapshots is odd.
  *
+ * A start judges the directory before it changes a data file, because the recovery of a damaged
+ * database would delete whatever its lost rows had named.
+ *
  * Blocking. Thread: the caller's.
  */
 #ifndef SYNOD_KV_DATADIR_NODE_DATA_H
@@ -103,6 +106,9 @@ struct node_data {
     bool created;  /* the directory was made now */
     uint64_t rows; /* of the state store, read at start */
     char *damage;  /* why the state was made anew at this start; NULL: it was not */
+    /* During node_data_open, a store on hold is open read-only until the directory has passed. */
+    bool log_on_hold;
+    bool state_on_hold;
 
     const struct store_ops *state_store;
     struct store_options state_options;
@@ -172,7 +178,8 @@ void node_snapshot_close(struct node_data *data);
 
 /* Reads the rows of a fetch from the state database into `rows`, which are NULL at first and stay
  * so where there is none. The references are the caller's, also after an error. Lowers the fetch's
- * count if optional rows would take much memory. Any thread. Errors: ERR_CORRUPT, ERR_IO. */
+ * count if optional rows would take much memory, and after an error so that the failed row is the
+ * last. Any thread. Errors: ERR_CORRUPT, ERR_IO. */
 MUST_USE int node_fetch_rows(struct store *state, struct replica_fetch *fetch, struct blob **rows);
 
 #endif

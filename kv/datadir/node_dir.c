@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "kv/datadir/node_evidence.h"
 #include "kv/datadir/node_move.h"
+#include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
 #include "net/tls/tls.h"
 
@@ -148,6 +149,7 @@ static int failed(struct error *error, const char *doing, const char *dir, const
                  : errno == EBUSY  ? "unmount it, and start the node again"
                  : errno == EACCES ? "run this as the owner of that directory, or give the "
                                      "directory to the node's user with 'chown -R'"
+                 : errno == EMFILE ? REMEDY_OPEN_FILES
                                    : "check the permissions and the disk");
     return err;
 }

@@ -39,7 +39,7 @@ static int read_failed(const struct node_data *data, int err, struct error *erro
 {
     error_add(error, err, "state database %s: read failed: %s: %s", data->state_path, err_text(err),
               store_last_error(data->state));
-    error_set_default_advice(error, REMEDY);
+    store_advise(error, REMEDY);
     return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }
 
@@ -207,9 +207,10 @@ static int spare_add(struct node_data *data, const struct snapshot_job *job, str
     if (err_is_fatal(err)) {
         error_add(error, err, "snapshot in %s: write failed: %s: %s", data->spare_path,
                   err_text(err), store_last_error(spare->store));
-        error_advise(error, "nothing is lost; %s and start the node again",
-                     err == ERR_NO_SPACE ? "make room for a peer's state next to this node's own"
-                                         : "repair the disk");
+        error_advise(error, "nothing is lost");
+        store_advise(error, err == ERR_NO_SPACE ? "make room for a peer's state next to this "
+                                                  "node's own and start the node again"
+                                                : REMEDY_DISK);
     }
     return err;
 }
@@ -257,7 +258,7 @@ static int defragment(struct node_data *data, struct snapshot_job *job, struct e
     if (err_is_fatal(err)) {
         error_add(error, err, "state database %s: cannot defragment: %s: %s", data->state_path,
                   err_text(err), store_last_error(data->state));
-        error_advise(error, "repair the disk and start the node again");
+        store_advise(error, REMEDY_DISK);
     }
     return err == ERR_AGAIN ? OK : err == ERR_CORRUPT ? ERR_UNREADABLE : err;
 }

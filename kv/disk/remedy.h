@@ -22,4 +22,10 @@
     REMEDY_COPY "; without one, " REMEDY_REPAIR "; if it refuses, restore a backup with "          \
                 "'synod snapshot restore'"
 
+/* For a node that has run out of file descriptors, which is no damage. */
+#define REMEDY_OPEN_FILES "raise the open file limit (ulimit -n, or LimitNOFILE under systemd)"
+
+/* For a node that has stopped after a failed write. */
+#define REMEDY_DISK "repair the disk and start the node again"
+
 #endif

@@ -110,6 +110,11 @@ void store_close(struct store *s)
     }
 }
 
+bool store_had_leftovers(const struct store *s)
+{
+    return s->leftovers;
+}
+
 bool store_persists(const struct store_ops *ops)
 {
     return ops->destroy != NULL;
@@ -363,6 +368,7 @@ void store_base_init(struct store *s, const struct store_ops *ops)
 {
     s->ops = ops;
     s->fatal = OK;
+    s->leftovers = false;
     s->error_set = false;
     s->error[0] = '\0';
     int rc = pthread_mutex_init(&s->error_lock, NULL);

@@ -128,6 +128,11 @@ MUST_USE int store_open(const struct store_ops *ops, const char *path,
 /* Closes and frees; no iterator of it is left. NULL is legal. */
 void store_close(struct store *s);
 
+/* Whether a read_only open found rows or value files that no complete batch names. A killed write
+ * leaves them, but so does a database that has lost its end. Any other open deletes them, so a
+ * caller that can tell the two cases apart opens the store read_only first. */
+bool store_had_leftovers(const struct store *s);
+
 /* Whether a store of this kind can be opened again after it was closed. */
 bool store_persists(const struct store_ops *ops);
 
@@ -240,9 +245,13 @@ uint64_t store_value_files_size(struct store *s);
 /* What to do after this error of an open or a read; a static text. */
 const char *store_remedy(int err);
 
-/* Like FAIL, with store_remedy(err) as the default advice. */
+/* Sets the default advice of `error`, which may be NULL, to the static text `usual`. If the cause
+ * is a lack of file descriptors or of permissions, it advises on that instead. */
+void store_advise(struct error *error, const char *usual);
+
+/* Like FAIL, followed by store_advise with store_remedy(err). */
 #define STORE_FAIL(error, err, ...)                                                                \
-    (error_set_default_advice(error_add((error), (err), __VA_ARGS__), store_remedy(err)), (err))
+    (store_advise(error_add((error), (err), __VA_ARGS__), store_remedy(err)), (err))
 
 /* The implementation's own words for its first fatal failure; "" when none. For the one log line
  * before stopping. Valid until close. Any thread. */

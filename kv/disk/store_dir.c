@@ -36,11 +36,11 @@ struct store_dir {
 static int dir_fail(struct error *error, const char *doing, const char *path, int number)
 {
     int rc = store_err_of_errno(number);
-    return FAIL_ADVISE(error, rc, CAUSE("cannot %s %s: %s", doing, path, strerror(number)),
-                       ADVICE("%s", rc == ERR_NO_SPACE ? "free space on that file system"
-                                    : number == ENOENT ? "create the directory that should hold it"
-                                    : number == EACCES ? "check its owner and permissions"
-                                                       : "check the disk and the kernel log"));
+    error_add(error, rc, "cannot %s %s: %s", doing, path, strerror(number));
+    store_advise(error, rc == ERR_NO_SPACE ? "free space on that file system"
+                        : number == ENOENT ? "create the directory that should hold it"
+                                           : store_remedy(rc));
+    return rc;
 }
 
 static struct store_dir *dir_new(const char *path)

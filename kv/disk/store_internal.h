@@ -21,6 +21,7 @@ struct store {
     const struct store_ops *ops;
     pthread_mutex_t write_lock; /* store_defragment writes, too */
     int fatal; /* under write_lock: what the first failed write returned, else OK */
+    bool leftovers; /* See store_had_leftovers. */
 
     pthread_mutex_t error_lock; /* readers and the writer may fail at the same time */
     bool error_set;             /* under error_lock; the text never changes after */

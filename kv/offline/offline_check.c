@@ -83,8 +83,9 @@ static int tell(struct datadir *d, enum look look, struct buf *report, struct er
 {
     const char *dir = d->path;
     const size_t size = report->size;
+    const bool has_state = state_applied(d->data.machine) >= d->data.recovery.trimmed.index;
     SAY("%s %s.\n", dir,
-        look == LOOK_CHECK ? "is sound"
+        look == LOOK_CHECK ? (has_state ? "is sound" : "has an intact log, but no state")
         : look == LOOK_STOPPED
             ? "belongs to a node that is stopped"
             : "belongs to a node that is running. Its memory may be ahead of its disk");

@@ -61,6 +61,7 @@ struct disk_job {
     struct entry_list entries;  /* LOAD */
     struct replica_fetch fetch; /* FETCH */
     struct blob **rows;
+    struct damaged_key *damaged;   /* FETCH */
     struct pool_ticket ticket;     /* FETCH */
     uint64_t read_us;              /* FETCH */
     struct snapshot_job *snapshot; /* SNAPSHOT */
@@ -134,11 +135,11 @@ static void log_done(void *ctx, struct job *base)
     struct disk_workers *w = ctx;
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->err != OK) {
-        error_advise(server_fail(w->context, job->err, "log database in %s: write failed: %s: %s",
-                                 w->context->dir->path, err_text(job->err),
-                                 logstore_last_error(w->context->dir->data.log)),
-                     "this node has acknowledged nothing after it; repair the disk and start the "
-                     "node again");
+        struct error *error = server_fail(
+            w->context, job->err, "log database in %s: write failed: %s: %s", w->context->dir->path,
+            err_text(job->err), logstore_last_error(w->context->dir->data.log));
+        error_advise(error, "this node has acknowledged nothing after it");
+        store_advise(error, REMEDY_DISK);
     } else if (job->kind == JOB_WRITE) {
         w->log_queued -= job->write->bytes;
         replica_log_stored(w->context->replica, job->write->id);
@@ -191,10 +192,12 @@ static void state_done(void *ctx, struct job *base)
         return;
     }
     if (job->err != OK) {
-        error_advise(server_fail(w->context, job->err, "state database in %s: write failed: %s: %s",
-                                 w->context->dir->path, err_text(job->err),
-                                 store_last_error(w->context->dir->data.state)),
-                     "nothing is lost: the log has it; repair the disk and start the node again");
+        struct error *error =
+            server_fail(w->context, job->err, "state database in %s: write failed: %s: %s",
+                        w->context->dir->path, err_text(job->err),
+                        store_last_error(w->context->dir->data.state));
+        error_advise(error, "nothing is lost: the log has it");
+        store_advise(error, REMEDY_DISK);
     }
     metric_observe(&w->state_syncs, &disk_sync_bounds, job->sync_us);
     replica_state_flushed(w->context->replica, job->flush, job->err);
@@ -214,6 +217,9 @@ static void read_run(void *state, struct list *jobs)
                                      u64_min(load->bytes_max, LOAD_BYTES_MAX), &job->entries);
         } else {
             job->err = of_state(node_fetch_rows(data->state, &job->fetch, job->rows));
+        }
+        if (job->err == ERR_STATE_DAMAGED) {
+            job->damaged = damaged_key_new(data->state, job->fetch.revisions[job->fetch.count - 1]);
         }
         rows += job->fetch.count;
     }
@@ -251,15 +257,14 @@ static void read_done(void *ctx, struct job *base)
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->err == ERR_STATE_DAMAGED) {
         scrubber_job_failed(w->scrubber, "read");
+        damaged_keys_log_take(&w->damaged_keys, job->damaged);
     } else if (err_is_fatal(job->err)) {
         bool log = job->kind == JOB_LOAD;
-        error_set_default_advice(server_fail(w->context, job->err,
-                                             "%s database in %s: read failed: %s: %s",
-                                             log ? "log" : "state", w->context->dir->path,
-                                             err_text(job->err),
-                                             log ? logstore_last_error(w->context->dir->data.log)
-                                                 : store_last_error(w->context->dir->data.state)),
-                                 REMEDY);
+        store_advise(server_fail(w->context, job->err, "%s database in %s: read failed: %s: %s",
+                                 log ? "log" : "state", w->context->dir->path, err_text(job->err),
+                                 log ? logstore_last_error(w->context->dir->data.log)
+                                     : store_last_error(w->context->dir->data.state)),
+                     REMEDY);
     }
     if (job->kind == JOB_FETCH) {
         fetch_done(w, job);

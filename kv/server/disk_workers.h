@@ -9,6 +9,7 @@
 #define SYNOD_KV_SERVER_DISK_WORKERS_H
 
 #include "base/error.h"
+#include "kv/datadir/damaged_keys.h"
 #include "kv/server/log_reclaimer.h"
 #include "kv/server/scrubber.h"
 #include "kv/server/threads/worker_pool.h"
@@ -26,6 +27,7 @@ struct disk_workers {
     struct worker *snapshot;
     struct worker *defragment;
     struct log_reclaimer reclaimer;
+    struct damaged_keys damaged_keys;
     bool card_pending;    /* a write of the member file is in flight */
     bool defragmented;    /* A defragmentation has ended since the last flush began. */
     bool measure_pending; /* a measurement of the disks is in flight */

@@ -35,11 +35,10 @@ static void round_done(void *ctx, struct job *job)
     struct log_reclaimer *r = ctx;
     ASSERT(job == &r->round.job);
     if (r->round.err != OK) {
-        error_set_default_advice(server_fail(r->context, r->round.err,
-                                             "log database in %s: read failed: %s: %s",
-                                             r->context->dir->path, err_text(r->round.err),
-                                             logstore_last_error(r->pace.log)),
-                                 REMEDY);
+        store_advise(server_fail(r->context, r->round.err,
+                                 "log database in %s: read failed: %s: %s", r->context->dir->path,
+                                 err_text(r->round.err), logstore_last_error(r->pace.log)),
+                     REMEDY);
     }
 }
 

@@ -1,6 +1,7 @@
 /*
  * test_damage.c - one damage to one file or directory of a node, and what its next start makes of
  * it (D5, D8): it has all that it acknowledged, or says in one line what is damaged and what to do.
+ * A start that refuses changes no file, and one that rebuilds sets the state aside as it was.
  *
  *     DAMAGE_SEED=4711 build/release/tests/crash/test_damage     runs this case alone
  *
@@ -43,12 +44,13 @@ enum {
 };
 
 enum who { SELF, PEER, STRANGER, NODES }; /* the stranger has this node's id and cluster name */
-enum kind { FLIP, ZERO, CUT, DELETE, OLDER, SWAP, OF_PEER, OF_STRANGER, KINDS };
+enum kind { FLIP, ZERO, CUT, EMPTY, DELETE, OLDER, SWAP, OF_PEER, OF_STRANGER, KINDS };
 enum how { PLAIN, REBUILD, READ_ONLY };
 enum outcome { SERVES, REBUILDS, HEALS, REFUSES, OUTCOMES };
 
-static const char *const kinds[KINDS] = {"flipped",    "zeroed",  "cut",      "deleted",
-                                         "older copy", "swapped", "a peer's", "another cluster's"};
+static const char *const kinds[KINDS] = {"flipped", "zeroed",   "cut",
+                                         "emptied", "deleted",  "older copy",
+                                         "swapped", "a peer's", "another cluster's"};
 static const struct membership members = {.count = 3, .ids = {1, 2, 3}};
 static const struct state_options machine = {.sessions_max = 4};
 
@@ -67,6 +69,7 @@ static char case_text[512];
 static struct error error;
 static struct rng chance;
 static bool value_is_damaged; /* The scrubber has found damage in a value file. */
+static uint64_t files_set_aside; /* This sums the hashes of what set_aside has got. */
 
 /* The ids of logs and databases come from the seed. */
 ssize_t hook_getrandom(void *data, size_t size, unsigned flags) __asm__("getrandom");
@@ -95,10 +98,13 @@ static int open_key(void *ctx, const char *path, bool create, struct node_key *r
     return err;
 }
 
+static uint64_t files_hash(const char *top);
+
 static int set_aside(void *ctx, const char *path, struct error *line)
 {
     (void) ctx;
     (void) line;
+    files_set_aside += files_hash(path);
     tempdir_remove(path);
     return OK;
 }
@@ -245,9 +251,9 @@ static void step_snapshot(struct node_data *data)
 }
 
 /* The files as kill -9 would leave them. */
-static void copy_files(struct file_image *ret_image)
+static void copy_files(const char *top, struct file_image *ret_image)
 {
-    struct file_journal *j = file_journal_start(dir);
+    struct file_journal *j = file_journal_start(top);
     file_journal_stop(j);
     struct file_state *files = file_state_new(j, file_journal_count(j));
     file_image_build(files, &(struct file_loss){.data_kept = true}, ret_image);
@@ -284,7 +290,7 @@ static void live(struct life *l, enum who who)
             assert_ok(start(l, who, PLAIN, &data));
         }
         if (step == moments[copies]) {
-            copy_files(&l->images[who][copies++]);
+            copy_files(dir, &l->images[who][copies++]);
         }
     }
     l->log = log_hash(data.log);
@@ -361,6 +367,8 @@ static size_t spoil(struct file_image_name *n, enum kind kind, struct rng *rng)
     } else if (kind == ZERO) {
         at -= at % SECTOR;
         memset(bytes + at, 0, u64_min(SECTOR, n->size - at));
+    } else if (kind == EMPTY) {
+        n->size = 0;
     } else {
         n->size = rng_chance(rng, 1, 3) ? at - at % SECTOR : at;
     }
@@ -477,13 +485,22 @@ static void expect_sound(const struct life *l, struct node_data *data)
     node_data_close(data);
 }
 
-static uint64_t files_hash(void)
+static uint64_t files_hash(const char *top)
 {
     struct file_image image;
-    copy_files(&image);
+    if (access(top, F_OK) != 0) {
+        return 0;
+    }
+    copy_files(top, &image);
     uint64_t hash = file_image_hash(&image);
     file_image_release(&image);
     return hash;
+}
+
+static uint64_t states_hash(void)
+{
+    return files_hash(node_dir_path(dir, "state").text) +
+           files_hash(node_dir_path(dir, "state2").text);
 }
 
 /* Whether one of the dumps has a line about damage. All go on to their end. */
@@ -503,17 +520,19 @@ static bool dumps_tell(void)
 static int look_only(const struct life *l, int *ret_scrub)
 {
     struct node_data data;
-    uint64_t files = files_hash();
+    uint64_t files = files_hash(dir);
     bool told = dumps_tell();
     int err = start(l, SELF, READ_ONLY, &data);
     *ret_scrub = err != OK ? OK : node_data_scrub(&data, &error);
     value_is_damaged = *ret_scrub == ERR_STATE_DAMAGED && says(".val is damaged");
     if (err == OK) {
+        expect(state_applied(data.machine) >= data.recovery.trimmed.index,
+               "a state that the log cannot complete is called sound");
         expect_sound(l, &data);
     }
     expect(told ? err != OK || *ret_scrub != OK : err == OK || !says("offset"),
            "a dump and a look differ");
-    expect(files_hash() == files, "a look has changed a file");
+    expect(files_hash(dir) == files, "a look has changed a file");
     return err;
 }
 
@@ -528,6 +547,8 @@ static enum outcome judge(const struct life *l, const struct damage *d)
     int seen = look_only(l, &scrub);
     bool in_value = value_is_damaged && (says(d->path) || says(d->other));
     bool in_table = says(".ldb is damaged");
+    const uint64_t files = files_hash(dir);
+    const uint64_t states = states_hash();
     int err = start(l, SELF, PLAIN, &data);
     /* Which blocks of dead rows a start reads depends on LevelDB's compaction. */
     expect(seen == err || (in_table && (err == OK || (seen == OK && err == scrub))),
@@ -539,12 +560,18 @@ static enum outcome judge(const struct life *l, const struct damage *d)
         expect_sound(l, &data);
         return SERVES;
     }
+    /* A stale log gets its mark (D9). Damage to dead rows shows only when LevelDB compacts. */
+    const bool found_late = seen == OK;
+    expect(found_late || (err == ERR_STALE ? states_hash() == states : files_hash(dir) == files),
+           "a refused start has changed a file");
     expect(!says("\n") && (names(d, d->path) || names(d, d->other)), "no file is named");
     expect(d->kind != FLIP || d->seems_torn || says("offset") || says("CURRENT") ||
                says("SEGMENTS") || says("/key"),
            "no record is named");
     if (err == ERR_STATE_DAMAGED) { /* the server adds the remedy */
+        files_set_aside = 0;
         expect(start(l, SELF, REBUILD, &data) == OK, "the state is not made anew");
+        expect(found_late || files_set_aside == states, "the evidence has changed");
         expect_sound(l, &data);
         return REBUILDS;
     }

@@ -198,10 +198,14 @@ def test_lost_parts_are_told():
             os.unlink(os.path.join(data, "log", name))
         assert not c.try_start()
         last_words(c[VICTIM], data, "has no log", "promises", REMEDY)
-        # An empty state under a trimmed log: there is nothing to set aside, so nobody is asked.
+        # An emptied state under a trimmed log still has records, which are set aside.
         c.put_back()
         change_file(newest(c, "state", "*.log"), empty)
+        assert not c.try_start()
+        last_words(c[VICTIM], data, "ends at entry 0", "/rebuild")
+        open(os.path.join(data, "rebuild"), "wb").close()
         assert c.try_start() and "this node has no state" in c[VICTIM].log()
+        assert files_of(c, "damaged-*/state/series", "*.log")
         serve_rightly(c)
 
 

@@ -136,11 +136,22 @@ def names_one(line, node, paths):
     assert "has no log" in line or any(f"{node.data_dir}/{top}" in line for top in tops), line
 
 
+def contents(top, pattern):
+    return {p.relative_to(d.parent): p.read_bytes() for d in top.glob(pattern) for p in d.rglob("*") if p.is_file()}
+
+
 def judge(c, rows, paths, heal):
     """`synod check` must have foretold what the start does."""
     checked = synod("check", "--data-dir", c[VICTIM].data_dir)
     report = checked.stdout.decode()
+    top = pathlib.Path(c[VICTIM].data_dir)
+    states, log = contents(top, "state*"), contents(top, "log")
     outcome = start(c, rows, paths, heal)
+    if outcome == "refuse":
+        assert contents(top, "state*") == states
+        assert "is stale" in report or contents(top, "log") == log  # A stale log gets its mark.
+    elif outcome != "serve" and "Startup may miss" not in report:
+        assert contents(top, "damaged-*/state*") == states
     foretold = ("serve" if "is sound.\n" in report else "rebuild the state" if "rebuilds the state" in report
                 else "heal" if "it heals" in report else "refuse")
     assert checked.returncode == (OK if foretold == "serve" else REFUSED), checked

@@ -2,14 +2,18 @@
  * test_store_values.c - value files: what goes into them, how their space returns, and how damage
  * shows. The contract, the crash points and the damage tests of a store cover them, too.
  */
+#include <glob.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/enc.h"
 #include "base/hash/crc32c.h"
 #include "base/mem.h"
@@ -513,4 +517,104 @@ TEST(test_store_values_gets_succeed_while_their_value_moves)
     }
     stop = true;
     assert_ok(pthread_join(thread, NULL));
+}
+
+/* Writes one large row, and returns the path of its file. */
+static const char *write_only_file(void)
+{
+    static char name[sizeof path + 32];
+    glob_t found;
+    write_rows(1, 1, LARGE);
+    (void) snprintf(name, sizeof name, "%s/*.val", path);
+    assert_int_equal(glob(name, 0, NULL, &found), 0);
+    (void) snprintf(name, sizeof name, "%s", found.gl_pathv[0]);
+    globfree(&found);
+    return name;
+}
+
+static uint32_t file_crc(const char *name)
+{
+    static uint8_t bytes[4 * LARGE];
+    FILE *file = fopen(name, "re");
+    ASSERT(file != NULL);
+    const size_t size = fread(bytes, 1, sizeof bytes, file);
+    assert_int_equal(fclose(file), 0);
+    return crc32c(0, bytes, size);
+}
+
+TEST(test_values_tail_of_a_killed_write_is_cut_unless_read_only)
+{
+    const size_t tails[] = {100, LARGE}; /* The first one ends within the padding. */
+    const char *name = write_only_file();
+    const uint32_t clean = file_crc(name);
+    const uint64_t end = VALUE_FILE_HEADER_SIZE + value_entry_size(KEY(0), LARGE);
+    for (size_t i = 0; i < ARRAY_SIZE(tails); i++) {
+        FILE *file = fopen(name, "r+e");
+        ASSERT(file != NULL);
+        assert_int_equal(pwrite(fileno(file), noise + 1, tails[i], (off_t) end), tails[i]);
+        assert_int_equal(fclose(file), 0);
+        const uint32_t torn = file_crc(name);
+        assert_ok(reopen((struct store_options) {.read_only = true}));
+        assert_int_equal(file_crc(name), torn);
+        assert_ok(reopen((struct store_options) {0}));
+        assert_int_equal(file_crc(name), clean);
+        expect_model();
+    }
+}
+
+TEST(test_values_file_without_permission_is_not_blamed_on_the_disk)
+{
+    enum { NOBODY = 65534 };
+    const char *name = write_only_file();
+    const struct value_file file = {.id = value_file_id(strrchr(name, '/') + 1)};
+    struct store_dir *files = NULL;
+    assert_ok(store_dir_share(path, ".", true, &files, NULL));
+    assert_int_equal(chmod(name, 0), 0);
+    assert_true(getuid() != 0 || seteuid(NOBODY) == 0); /* Root could read it anyway. */
+    const int rc = value_file_check(files, file, &error);
+    assert_int_equal(seteuid(getuid()), 0);
+    store_dir_close(files);
+    assert_int_equal(rc, ERR_IO);
+    assert_string_equal(error.default_advice, "check its owner and permissions");
+}
+
+TEST(test_values_open_without_file_descriptors_advises_raising_the_limit)
+{
+    struct rlimit usual;
+    write_rows(1, 1, LARGE);
+    assert_ok(reopen((struct store_options) {0})); /* This makes tables. */
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    for (int read_only = 1; read_only >= 0; read_only--) {
+        int rc = ERR_IO;
+        for (rlim_t limit = 0; rc != OK; limit++) {
+            assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit) {limit, usual.rlim_max}), 0);
+            rc = reopen((struct store_options) {.read_only = read_only == 1});
+            assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
+            if (rc != OK && (rc != ERR_IO || strstr(error_line(&error).text, "ulimit") == NULL)) {
+                fail_msg("%s", error_line(&error).text);
+            }
+        }
+        expect_model();
+    }
+}
+
+TEST(test_values_many_uncommitted_rows_are_hidden_from_a_reader_and_then_deleted)
+{
+    write_rows(1, 1, LARGE);
+    store_close(store);
+    assert_ok(store_open(store_by_name("leveldb"), store_series_path(path).text,
+                         &(struct store_options) {0}, &store, NULL));
+    store_batch_put(batch, KEY(1), bytes_str("v"));
+    for (uint32_t i = 0; i < 20000; i++) {
+        const uint8_t key[] = {LETTER, 1, (uint8_t) (i >> 8), (uint8_t) i};
+        store_batch_put(batch, bytes_of(key, sizeof key), bytes_str("v"));
+    }
+    assert_ok(store_write(store, batch, true));
+    assert_ok(reopen((struct store_options) {.read_only = true}));
+    assert_true(store_had_leftovers(store));
+    expect_model();
+    assert_ok(reopen((struct store_options) {0}));
+    assert_ok(reopen((struct store_options) {.read_only = true}));
+    assert_false(store_had_leftovers(store));
+    expect_model();
 }

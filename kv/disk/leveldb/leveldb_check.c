@@ -475,7 +475,7 @@ static int walk_file(const char *file, struct leveldb_version *version, struct b
         rc = errno == ENOENT ? ERR_CORRUPT : ERR_IO;
         error_add(error, rc, "cannot read %s%s: %s", file,
                   batches == NULL ? ", which CURRENT names" : "", strerror(errno));
-        error_set_default_advice(error, store_remedy(rc));
+        store_advise(error, store_remedy(rc));
         goto out;
     }
     for (;;) {
@@ -522,9 +522,7 @@ static int read_current(const char *path, char ret_file[PATH_SIZE], struct error
     size_t size = 0;
     FILE *f = fopen(file, "re");
     if (f == NULL && errno != ENOENT) { /* a lack of descriptors or of rights is no damage */
-        return FAIL_ADVISE(error, ERR_IO, CAUSE("cannot read %s: %s", file, strerror(errno)),
-                           ADVICE("%s", errno == EACCES ? "check its owner and permissions"
-                                                        : store_remedy(ERR_IO)));
+        return STORE_FAIL(error, ERR_IO, "cannot read %s: %s", file, strerror(errno));
     }
     if (f != NULL) {
         size = fread(text, 1, sizeof text - 1, f);
@@ -565,8 +563,7 @@ static int list_logs(const char *path, const struct leveldb_version *v, uint64_t
 {
     DIR *dir = opendir(path);
     if (dir == NULL) {
-        return FAIL_ADVISE(error, ERR_IO, CAUSE("cannot list %s: %s", path, strerror(errno)),
-                           ADVICE("check its permissions"));
+        return STORE_FAIL(error, ERR_IO, "cannot list %s: %s", path, strerror(errno));
     }
     size_t count = 0;
     const struct dirent *entry = NULL;

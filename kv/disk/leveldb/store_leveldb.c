@@ -141,6 +141,28 @@ const char *store_remedy(int err)
     }
 }
 
+/* LevelDB passes on an errno only as the C library's text for it, so that text is all that the
+ * stores have in common. Nothing but the advice depends on it. */
+void store_advise(struct error *error, const char *usual)
+{
+    static const struct {
+        int number;
+        const char *advice;
+    } causes[] = {
+        {ENFILE, "raise the system's open file limit (fs.file-max)"},
+        {EMFILE, REMEDY_OPEN_FILES},
+        {EACCES, "check its owner and permissions"},
+        {EPERM, "check its owner and permissions"},
+    };
+    for (size_t i = 0; error != NULL && i < ARRAY_SIZE(causes); i++) {
+        if (error->code == ERR_IO && contains(error->cause, strerror(causes[i].number))) {
+            error_set_default_advice(error, causes[i].advice);
+            return;
+        }
+    }
+    error_set_default_advice(error, usual);
+}
+
 /* Keeps LevelDB's words, frees them, and gives the code. */
 static int leveldb_fail(struct store_leveldb *s, char *text)
 {
@@ -216,7 +238,7 @@ static int db_open(struct store_leveldb *s, struct error *error)
     s->db = NULL;
     int rc = err_of_text(text);
     error_add(error, rc, "cannot open %s: %s", store_dir_path(s->dir), text);
-    error_set_default_advice(error, store_remedy(rc));
+    store_advise(error, store_remedy(rc));
     leveldb_free(text);
     return rc;
 }

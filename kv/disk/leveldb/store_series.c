@@ -17,6 +17,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/enc.h"
@@ -35,6 +36,7 @@ enum { LEDGER_FORMAT = 1, LEDGER_FRAME = 1 + 4 };
 struct store_series {
     struct store base;
     struct store *parts[PARTS];
+    bool read_only;
     uint8_t letter;
     uint8_t scrubbed; /* the part whose turn it is */
     struct buf begin; /* rows up to here were in the main database before there was a ledger */
@@ -63,6 +65,12 @@ static struct store_series *series_of(struct store *base)
 static bool in_series(const struct store_series *s, struct bytes key)
 {
     return key.size > 0 && key.data[0] == s->letter && bytes_compare(key, buf_bytes(&s->begin)) > 0;
+}
+
+/* A read-only store hides the rows after the end, because their deletes would stay in memory. */
+static bool is_hidden(const struct store_series *s, struct bytes key)
+{
+    return s->read_only && in_series(s, key) && bytes_compare(key, buf_bytes(&s->end)) > 0;
 }
 
 /* Passes on the result of a part, with its words. */
@@ -175,6 +183,19 @@ static int store_series_write(struct store *base, const struct store_batch *batc
 
 /* ---- opening ---- */
 
+/* A killed write can leave any number of rows, so their deletes go in pieces. */
+static int drop_leftover(struct store_series *s, struct bytes key)
+{
+    enum { DELETES_MAX = 16384 };
+    s->base.leftovers = true;
+    if (s->read_only) {
+        return OK;
+    }
+    store_batch_delete(s->listed, key);
+    const bool full = store_batch_count(s->listed) >= DELETES_MAX;
+    return full ? part_write(s, s->parts[SERIES], s->listed) : OK;
+}
+
 /* Walks the rows of a part from the end of the series on. Those of the main database move the end;
  * the others get deletes. */
 static int walk_behind_end(struct store_series *s, struct store *part)
@@ -185,14 +206,14 @@ static int walk_behind_end(struct store_series *s, struct store *part)
         return rc;
     }
     store_iter_seek(it, buf_bytes(&s->end));
-    for (; store_iter_valid(it) && in_series(s, store_iter_key(it)); store_iter_next(it)) {
+    for (; rc == OK && it->valid && in_series(s, store_iter_key(it)); store_iter_next(it)) {
         if (part == s->parts[MAIN]) {
             key_set(&s->end, store_iter_key(it));
         } else if (!bytes_equal(store_iter_key(it), buf_bytes(&s->end))) {
-            store_batch_delete(s->listed, store_iter_key(it));
+            rc = drop_leftover(s, store_iter_key(it));
         }
     }
-    rc = store_iter_error(it);
+    rc = rc != OK ? rc : store_iter_error(it);
     store_iter_free(it);
     return result_of(s, part, rc);
 }
@@ -206,10 +227,12 @@ static int ledger_begin(struct store_series *s)
     return rc == OK ? commit(s) : rc;
 }
 
-static int ledger_read(struct store_series *s)
+static int ledger_read(struct store_series *s, const char *path)
 {
     struct reader r;
     int rc = store_get(s->parts[MAIN], bytes_str(LEDGER_KEY), &s->ledger);
+    /* The first ledger is durable before the series gets its directory. */
+    s->base.leftovers = rc == ERR_NOT_FOUND && access(store_series_path(path).text, F_OK) == 0;
     if (rc != OK) {
         return rc == ERR_NOT_FOUND ? ledger_begin(s) : result_of(s, s->parts[MAIN], rc);
     }
@@ -237,6 +260,23 @@ static int ledger_read(struct store_series *s)
     return r.failed ? ERR_CORRUPT : OK;
 }
 
+static bool has_rows(const char *path, struct store_options options)
+{
+    struct store *part = NULL;
+    struct store_iter *it = NULL;
+    bool found = false;
+    options.create = false;
+    options.salvage.damage = NULL;
+    if (store_open(&store_leveldb_ops, path, &options, &part, NULL) == OK &&
+        store_iter_new(part, &it) == OK) {
+        store_iter_seek(it, bytes_str(""));
+        found = store_iter_valid(it);
+    }
+    store_iter_free(it);
+    store_close(part);
+    return found;
+}
+
 /* While no row of it counts, a crash may have left anything of its creation. */
 static int series_open(struct store_series *s, const char *path, struct store_options options,
                        struct error *error)
@@ -245,6 +285,7 @@ static int series_open(struct store_series *s, const char *path, struct store_op
     options.create = bytes_equal(buf_bytes(&s->begin), buf_bytes(&s->end));
     options.initial = NULL;
     if (options.create && options.read_only) {
+        s->base.leftovers = s->base.leftovers || has_rows(inner.text, options);
         options.read_only = false;
         return store_open(&store_memory_ops, inner.text, &options, &s->parts[SERIES], error);
     }
@@ -266,7 +307,7 @@ static int explained(struct store_series *s, const char *path, int rc, struct er
     if (rc != OK) {
         error_add(error, rc, "cannot open %s: %s %s", path, err_text(rc),
                   store_last_error(&s->base));
-        error_set_default_advice(error, store_remedy(rc));
+        store_advise(error, store_remedy(rc));
     }
     return rc;
 }
@@ -299,6 +340,7 @@ int store_series_open(const char *path, const struct store_options *options,
     struct store_series *s = xcalloc(1, sizeof *s);
     struct store_options plain = *options;
     plain.series = 0;
+    s->read_only = options->read_only;
     store_base_init(&s->base, &store_series_ops);
     s->letter = options->series;
     s->piece_bytes = PIECE_BUFFERS * u64_max(options->write_buffer_size, 1 << 19);
@@ -309,7 +351,7 @@ int store_series_open(const char *path, const struct store_options *options,
     s->batches[SERIES] = store_batch_new();
     s->listed = store_batch_new();
     int rc = store_open(&store_leveldb_ops, path, &plain, &s->parts[MAIN], error);
-    rc = rc == OK ? explained(s, path, ledger_read(s), error) : rc;
+    rc = rc == OK ? explained(s, path, ledger_read(s, path), error) : rc;
     rc = rc == OK ? series_open(s, path, plain, error) : rc;
     rc = rc == OK ? explained(s, path, recover(s), error) : rc;
     if (rc != OK) {
@@ -326,7 +368,7 @@ static int store_series_get(struct store *base, struct bytes key, struct buf *re
 {
     struct store_series *s = series_of(base);
     struct store *part = s->parts[in_series(s, key) ? SERIES : MAIN];
-    return result_of(s, part, store_get(part, key, ret_value));
+    return is_hidden(s, key) ? ERR_NOT_FOUND : result_of(s, part, store_get(part, key, ret_value));
 }
 
 static void iter_series_free(struct store_iter *base)
@@ -360,6 +402,9 @@ static void iter_series_moved(struct iter_series *it)
     struct store_iter *series = it->parts[SERIES];
     if (main->valid && bytes_equal(main->key, bytes_str(LEDGER_KEY))) {
         store_iter_next(main);
+    }
+    if (series->valid && is_hidden(series_of(it->base.store), series->key)) {
+        store_iter_pause(series);
     }
     const struct store_iter *failed = main->error != OK ? main : series;
     bool main_first = main->valid && (!series->valid || bytes_compare(main->key, series->key) < 0);

@@ -18,7 +18,6 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/disk/direct_io.h"
-#include "kv/disk/remedy.h"
 #include "kv/disk/segments/segments_internal.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
@@ -361,10 +360,8 @@ static int explain(const struct segments *g, const char *path, int rc, struct er
 {
     if (rc != OK) {
         error_add(error, rc, "cannot open %s: %s", path, store_last_error(g->owner));
-        error_set_default_advice(error, rc == ERR_CORRUPT    ? REMEDY
-                                        : rc == ERR_VERSION  ? store_remedy(rc)
-                                        : rc == ERR_NO_SPACE ? "free space on that file system"
-                                                             : "check the disk and the kernel log");
+        store_advise(error,
+                     rc == ERR_NO_SPACE ? "free space on that file system" : store_remedy(rc));
     }
     return rc;
 }

@@ -291,6 +291,7 @@ int store_values_open_take(struct store *rows, const char *path,
         values_close(&v->base);
         return rc;
     }
+    v->base.leftovers = rows->leftovers || value_catalog_has_unlisted(&v->catalog);
     *ret_store = &v->base;
     return OK;
 }

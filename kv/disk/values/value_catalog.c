@@ -3,6 +3,7 @@
  */
 #include "kv/disk/values/value_catalog.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,15 +44,30 @@ static int load_row(struct value_catalog *c, const struct store_iter *it, struct
     return value_file_check(c->dir, file, error);
 }
 
-static int delete_if_unlisted(int fd, const char *name, void *ctx)
+static int clean_file(int fd, const char *name, void *ctx)
 {
     struct value_catalog *c = ctx;
     const uint64_t id = value_file_id(name);
+    const struct value_file file = {id, value_catalog_file_size(c, id)};
     (void) fd;
-    if (id != 0 && value_catalog_file_size(c, id) == 0) {
+    if (file.size > 0) {
+        value_file_cut_tail(c->dir, file);
+    } else if (id != 0) {
         value_file_delete(c->dir, id);
     }
     return 0;
+}
+
+static int stop_at_unlisted(int fd, const char *name, void *ctx)
+{
+    const uint64_t id = value_file_id(name);
+    (void) fd;
+    return id != 0 && value_catalog_file_size(ctx, id) == 0 ? EEXIST : 0;
+}
+
+bool value_catalog_has_unlisted(struct value_catalog *c)
+{
+    return store_dir_visit(c->dir, stop_at_unlisted, c) == EEXIST;
 }
 
 int value_catalog_load(struct value_catalog *c, struct store *rows,
@@ -73,7 +89,7 @@ int value_catalog_load(struct value_catalog *c, struct store *rows,
     }
     store_iter_free(it);
     if (rc == OK && !options->read_only) {
-        ERR_IGNORE(store_dir_visit(c->dir, delete_if_unlisted, c)); /* They only take space. */
+        ERR_IGNORE(store_dir_visit(c->dir, clean_file, c)); /* Leftovers only take space. */
     }
     return rc;
 }

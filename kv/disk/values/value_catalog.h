@@ -47,9 +47,13 @@ void value_catalog_init(struct value_catalog *c, struct store_dir *dir);
 void value_catalog_release(struct value_catalog *c);
 
 /* Reads the file rows of `rows`, and checks each file's size and header. Unless the store is
- * read-only, it then deletes the value files that have no row. Errors: ERR_CORRUPT, ERR_IO. */
+ * read-only, it then deletes the value files that have no row, and cuts the tails off the others.
+ * Errors: ERR_CORRUPT, ERR_IO. */
 MUST_USE int value_catalog_load(struct value_catalog *c, struct store *rows,
                                 const struct store_options *options, struct error *error);
+
+/* Returns whether the directory holds a value file that has no row. */
+bool value_catalog_has_unlisted(struct value_catalog *c);
 
 /* Adds a file, or notes that it has grown. */
 void value_catalog_put(struct value_catalog *c, struct value_file file);

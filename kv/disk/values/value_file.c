@@ -83,6 +83,24 @@ uint64_t value_file_disk_size(struct value_file file)
     return whole_blocks(file.size);
 }
 
+void value_file_cut_tail(const struct store_dir *dir, struct value_file file)
+{
+    static const uint8_t zeros[BLOCK];
+    uint8_t tail[BLOCK];
+    const size_t padding = value_file_disk_size(file) - file.size;
+    const int fd = openat(store_dir_fd(dir), name_of(file.id).text, O_RDWR | O_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    /* A tail begins in the padding of the last block, and may also end there. */
+    const ssize_t got = pread(fd, tail, padding + 1, (off_t) file.size);
+    if (got > 0 && ((size_t) got > padding || memcmp(tail, zeros, (size_t) got) != 0) &&
+        ftruncate(fd, (off_t) file.size) == 0) {
+        ERR_IGNORE(ftruncate(fd, (off_t) (file.size + padding))); /* No reader needs the padding. */
+    }
+    close(fd);
+}
+
 static uint8_t *blocks_new(size_t size)
 {
     uint8_t *blocks = aligned_alloc(BLOCK, size);

@@ -6,7 +6,7 @@
  *     entry:   crc u32 | key size u32 | value size u32 | key | value
  *
  * An entry's checksum also covers the file's id and the entry's offset. Ids are random, and a file
- * is never reopened for writing, so valid bytes from any other place or time fail the check.
+ * is never reopened to append, so valid bytes from any other place or time fail the check.
  *
  * A file does not know how many of its bytes count: the catalog does (value_catalog.h).
  * Every function that fails adds one line to `error`, which names the file.
@@ -47,6 +47,10 @@ uint64_t value_file_id(const char *name);
 
 /* Deletes a file, but not durably. The next open of the store deletes whatever is left. */
 void value_file_delete(const struct store_dir *dir, uint64_t id);
+
+/* Removes what a killed write has left after the last entry, but not durably. If that fails, the
+ * next open of the store tries again. */
+void value_file_cut_tail(const struct store_dir *dir, struct value_file file);
 
 /* Checks that the file exists, is long enough and has its own header.
  * Errors: ERR_CORRUPT, ERR_IO. */
