@@ -26,7 +26,7 @@ struct index *index_new(void)
 void index_past_free(struct index *x, struct index_key *k)
 {
     if (k->past != NULL) {
-        x->bytes -= heap_size(index_past_size(k->past->capacity));
+        x->bytes -= index_past_memory(k->past->capacity);
         free(k->past);
         k->past = NULL;
     }
@@ -84,7 +84,7 @@ static struct index_past *past_reserve(struct index *x, struct index_key *k)
         return p;
     }
     uint32_t capacity = p == NULL ? 0 : p->capacity;
-    size_t old = p == NULL ? 0 : heap_size(index_past_size(capacity));
+    size_t old = p == NULL ? 0 : index_past_memory(capacity);
     capacity += capacity < PAST_DOUBLES_BELOW ? (uint32_t) u64_max(capacity, 1) : capacity / 8;
     size_t size = index_past_size(capacity);
     p = xrealloc(p, size);
@@ -94,7 +94,7 @@ static struct index_past *past_reserve(struct index *x, struct index_key *k)
         p->swept = 0;
     }
     p->capacity = capacity;
-    x->bytes += heap_size(size) - old;
+    x->bytes += index_past_memory(capacity) - old;
     k->past = p;
     return p;
 }

@@ -79,6 +79,12 @@ static inline size_t index_past_size(uint32_t capacity)
     return sizeof(struct index_past) + capacity * sizeof(struct index_past_rev);
 }
 
+/* Growing pasts move, and the gaps that they leave in the heap add up to nearly a third of them. */
+static inline size_t index_past_memory(uint32_t capacity)
+{
+    return heap_size(index_past_size(capacity)) + capacity * sizeof(struct index_past_rev) / 3;
+}
+
 static inline uint32_t index_key_weight(const struct index_key *k)
 {
     return k->weight == WEIGHT_GREAT ? k->past->weight : (uint32_t) k->weight;

@@ -66,7 +66,7 @@ static void past_drop(struct index *x, struct index_key *k, uint32_t drop)
     p->swept = 0;
     memmove(p->revs, p->revs + drop, p->count * sizeof p->revs[0]);
     if (p->count < p->capacity / 4) {
-        x->bytes -= (p->capacity - p->count) * sizeof p->revs[0];
+        x->bytes -= index_past_memory(p->capacity) - index_past_memory(p->count);
         p->capacity = p->count;
         k->past = xrealloc(p, sizeof *p + p->capacity * sizeof p->revs[0]);
     }
