@@ -37,7 +37,7 @@ static inline bool refusal_begins(const char *text, const char *beginning)
 
 /* How Status begins to say that the state has filled the node's memory. */
 #define REFUSAL_MEMORY "memory is full"
-#define REFUSAL_LARGE_DELETE REFUSAL_OWN "a node lacks the memory to delete this many keys at once"
+#define REFUSAL_LARGE_DELETE REFUSAL_OWN "a node lacks the memory to change this many keys at once"
 
 /* How the log, the probes and Status begin to say that writes wait and nothing moves. */
 #define REFUSAL_STUCK "writes are stuck"

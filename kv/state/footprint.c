@@ -1,6 +1,8 @@
 /* footprint.c - see footprint.h. */
 #include "kv/state/footprint.h"
 
+#include <string.h>
+
 #include "base/mem.h"
 #include "kv/state/lease/lease_internal.h"
 #include "kv/state/mvcc/mvcc.h"
@@ -12,7 +14,8 @@ enum {
     LEASE_KEY_BYTES = 48,
     UNWRITTEN_ROW_BYTES = 72, /* a row's place in the ring of records and in the store's batch */
     TOMBSTONE_BYTES = UNWRITTEN_ROW_BYTES + ROW_RECORD_KEY_SIZE + 8, /* the key comes on top */
-    SAMPLES = 64, /* the size of a range's keys is estimated from at most this many */
+    SAMPLES = 64,       /* the size of a range's keys is estimated from at most this many */
+    REWRITE_COPIES = 3, /* the old row, the new one, and the store's copy */
     KEYS_PER_SAMPLE = 16,
     DECODE_CHUNK = 4096,
     DECODE_MAX = 1 << 30,
@@ -61,6 +64,21 @@ static uint64_t of_range(const struct state *s, const Api__DeleteRangeRequest *r
     return bytes;
 }
 
+bool footprint_may_rewrite(uint8_t tag, struct bytes request)
+{
+    static const uint8_t ignore_value[] = {5 << 3, 1}; /* field 5 of a PutRequest, set to true */
+    return tag == TAG_TXN && request.size > 0 &&
+           memmem(request.data, request.size, ignore_value, sizeof ignore_value) != NULL;
+}
+
+static uint64_t of_put(const struct state *s, const Api__PutRequest *r)
+{
+    struct index_item old;
+    bool rewrites =
+        r->ignore_value && index_get(s->mvcc->index, PB_BYTES(r->key), INDEX_LATEST, &old);
+    return rewrites ? (uint64_t) old.weight * REWRITE_COPIES : 0;
+}
+
 /* The recursion is as deep as transactions nest, which mvcc_check_txn bounds. */
 static uint64_t of_txn(const struct state *s, const Api__TxnRequest *txn)
 {
@@ -70,6 +88,8 @@ static uint64_t of_txn(const struct state *s, const Api__TxnRequest *txn)
         const Api__RequestOp *op = success ? txn->success[i] : txn->failure[i - txn->n_success];
         if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
             branches[success] += of_range(s, op->request_delete_range);
+        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            branches[success] += of_put(s, op->request_put);
         } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_TXN) {
             branches[success] += of_txn(s, op->request_txn);
         }
@@ -83,7 +103,7 @@ static uint64_t of_revoke(const struct state *s, const Api__LeaseRevokeRequest *
     return lease == NULL ? 0 : lease->keys.bytes + (uint64_t) lease->keys.count * TOMBSTONE_BYTES;
 }
 
-uint64_t footprint_of_deletes(const struct state *s, uint8_t tag, struct bytes request)
+uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes request)
 {
     if (tag != TAG_DELETE && tag != TAG_TXN && tag != TAG_LEASE_REVOKE) {
         return 0;
@@ -99,5 +119,6 @@ uint64_t footprint_of_deletes(const struct state *s, uint8_t tag, struct bytes r
                                   : of_revoke(s, message);
     }
     arena_release(&arena);
-    return u64_min(bytes, footprint_of_deleting_all(s));
+    return footprint_may_rewrite(tag, request) ? bytes
+                                               : u64_min(bytes, footprint_of_deleting_all(s));
 }

@@ -3,6 +3,7 @@
 import base64
 import json
 import subprocess
+import urllib.error
 import urllib.request
 
 import pytest
@@ -79,3 +80,11 @@ def test_sorting_and_comparing_values_stay_within_the_limit(c):
     compares = [{"key": key, "target": "VALUE", "result": "NOT_EQUAL", "value": text(b"x")} for key in keys_of(c)]
     for success in ([], [{"request_put": {"key": text(b"a")}}]):
         assert call(c, "kv/txn", compare=compares, success=success)["succeeded"]
+
+
+def test_a_transaction_that_rewrites_too_many_values_is_refused(c):
+    puts = [{"request_put": {"key": key, "ignore_value": True}} for key in keys_of(c)]
+    with pytest.raises(urllib.error.HTTPError) as refusal:
+        call(c, "kv/txn", success=puts)
+    assert b"lacks the memory" in refusal.value.read()
+    assert call(c, "kv/txn", success=puts[:15])["succeeded"]

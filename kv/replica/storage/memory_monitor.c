@@ -78,10 +78,11 @@ bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_a
         return true;
     }
     const uint64_t max = changes_max(m, lowest_limit(m));
-    if (footprint_of_deleting_all(m->ctx->state) <= max) {
+    if (footprint_of_deleting_all(m->ctx->state) <= max &&
+        (max >= AMPLE_BYTES || !footprint_may_rewrite(args->tag, args->request))) {
         return true; /* the usual case, which needs no decoding */
     }
-    const uint64_t bytes = footprint_of_deletes(m->ctx->state, args->tag, args->request);
+    const uint64_t bytes = footprint_of_command(m->ctx->state, args->tag, args->request);
     if (bytes > max) {
         return false;
     }
