@@ -459,6 +459,21 @@ TEST(test_raft_candidate_fetches_from_the_newest_log)
     assert_non_null(sent(RAFT_FETCH, 2));
 }
 
+/* R3: the donor's entry 3 follows its own entry 2, and not the one that a pull has committed. */
+TEST(test_raft_fetch_is_not_joined_to_pulled_entries)
+{
+    start_with(5, (struct hard_state){.epoch = 4, .commit = 1}, LOG(1));
+    pass(2 * ELECTION_US);
+    hear(5, RAFT_PREVOTE_REPLY, .epoch = 4, .reject = true, .hint = {3, 2}, .seen = 1 | 1 << 4);
+    uint64_t id = sent(RAFT_FETCH, 5)->ctx;
+    consensus_pull(e.consensus, 2);
+    hear(2, PULL_REPLY, .epoch = 4, .pos.index = 1, WITH({2, 1, command(21)}));
+    assert_int_equal(status().commit, 2);
+    hear(5, RAFT_FETCH_REPLY, .epoch = 4, .ctx = id, .pos = {1, 1}, .hint = {3, 2},
+         WITH({2, 2, command(22)}, {3, 2, command(32)}));
+    assert_int_equal(status().last, 2);
+}
+
 /* Thesis 6.4; R9: a read waits for the no-op of the term, then for a quorum that still follows. */
 TEST(test_raft_read_needs_own_term_commit_and_a_quorum)
 {
