@@ -161,6 +161,8 @@ static void on_trace(struct observer *o, struct obs_node *n, const struct trace_
 
 /* What is chosen is in the log of whoever makes others cut theirs (R4), so nobody does there.
  * Only a leader before the term that chose it may lack it, and a slow disk may obey that one late.
+ * A candidate may also fetch such a leader's entries (raft_fetch.c), but only if its log ends
+ * before that term, so that its copy never counted.
  */
 static void check_cut(struct observer *o, const struct obs_node *n, const struct obs_image *image,
                       const struct log_write *w)
@@ -169,7 +171,10 @@ static void check_cut(struct observer *o, const struct obs_node *n, const struct
     uint64_t term = w->hard_set ? w->hard.epoch : image->hard.epoch;
     bool chosen = from <= o->era->chosen_prefix && observer_holds(o, image, from) &&
                   observer_place_find(o, from)->chosen_by <= term;
-    (void) RULE(o, !chosen, word_of(n, "R4"), n, at(from, 0),
+    bool uncounted = w->entries_count > 0 &&
+                     u64_max(observer_slot(image, image->last)->epoch, w->entries[0].epoch) <
+                         observer_place_find(o, from)->chosen_by;
+    (void) RULE(o, !chosen || uncounted, word_of(n, "R4"), n, at(from, 0),
                 "truncates a chosen entry from its log", at(0, 0));
 }
 
@@ -384,7 +389,9 @@ static void match_sent(struct observer *o, const struct obs_node *n, const struc
     if (!in_this_turn && n->cut_from != 0 && m->last >= n->cut_from) {
         return; /* made before the cut that became durable together with it (raft_fetch.c) */
     }
-    if (RULE(o, !in_this_turn || !cut_pending(n, m->last), "R6", n, where,
+    /* A later input of the same turn may have brought a new term, and the cut with it. */
+    bool left_term = n->handed.hard.epoch > m->epoch;
+    if (RULE(o, !in_this_turn || left_term || !cut_pending(n, m->last), "R6", n, where,
              "reports a match while it is truncating its log there", at(0, 0)) &&
         RULE(o, s->epoch != 0, "R6", n, where, "reports a match; its durable log ends at",
              at(image->last, 0)) &&

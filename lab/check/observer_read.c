@@ -60,10 +60,10 @@ void observer_read_ready(struct observer *o, struct obs_node *n, const struct tr
     /* C5: an index at the end of the configuration is high enough, because it serves no read. */
     if (read == NULL ||
         (RULE(o, e->index >= u64_min(read->floor, n->era->end), "R9", n, where,
-              "got this read index; before the read, a node knew the chosen value at",
+              "may serve a read; before the read, a node knew the chosen value at",
               at(read->floor, 0)) &&
          RULE(o, may_be_confirmed(o, n, read), "R9", n, where,
-              "got this read index, but no quorum has sent anything since the read began",
+              "may serve a read, but no quorum has sent anything since the read began",
               at(0, 0)))) {
         observer_read_point(n, e);
     }

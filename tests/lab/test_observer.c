@@ -105,6 +105,10 @@ static const struct observer_case cases[] = {
      "elect 1 epoch=1 by=124; write 14 1@1=7; elect 3 epoch=2 by=235; hand 4 epoch=2 cut=1 1@2=8;"
      "elect 1 epoch=3 by=125; write 125 1@1=7 2@3=0; sync 4",
      "hand 2 cut=1"},
+    {"fetch over a chosen entry, where the copy did not count and where it did", RAFT5, "R4",
+     "elect 1 epoch=1 by=124; write 14 1@1=7; elect 3 epoch=2 by=235; write 3 1@2=8;"
+     "elect 1 epoch=3 by=125; write 125 1@1=7 2@3=0; write 4 epoch=3 cut=1 1@2=8",
+     "hand 2 cut=1 1@2=8"},
     {"cut of what is chosen meanwhile", RAFT, "R4",
      "elect 1 epoch=1 by=12; write 1 1@1=7; hand 2 1@1=7; hand 2 cut=1; sync 2", "sync 2"},
     {"log trimmed before it is applied", RAFT, "R10",
@@ -130,6 +134,10 @@ static const struct observer_case cases[] = {
      "elect 1 epoch=1 by=123; write 12 1@1=7 2@1=8; hand 2 cut=2;"
      "send 2 heartbeat_reply to=1 epoch=1 last=1",
      "send 2 heartbeat_reply to=1 epoch=1 last=2"},
+    {"match made before a later term cuts the log in the same turn", RAFT5, NULL,
+     "elect 1 epoch=1 by=123; write 12 1@1=7 2@1=8; hand 2 epoch=2 cut=2;"
+     "send 2 heartbeat_reply to=1 epoch=1 last=2",
+     NULL},
     {"match sent in a term that another node leads", RAFT5, "R6",
      "elect 1 epoch=1 by=123; write 12 1@1=7; send 2 append_reply to=1 epoch=1 last=1;"
      "elect 3 epoch=2 by=234",
