@@ -7,7 +7,8 @@
  *
  * A ballot is the paper's proposal number. The caller sends the requests, and passes on the answers
  * of the acceptors (acceptor.h), which may be lost, late or repeated. It may abandon a ballot or
- * prepare a higher one at any time. Its only duty is never to use a ballot twice for one slot.
+ * prepare a higher one at any time, as it will after a refusal. Its only duty is that no ballot is
+ * used twice for one slot, neither by another node nor after a restart (paxos/ballots.h).
  */
 #ifndef SYNOD_CONSENSUS_ROLES_PROPOSER_H
 #define SYNOD_CONSENSUS_ROLES_PROPOSER_H
@@ -26,8 +27,8 @@ enum proposer_phase {
 struct proposer {
     enum proposer_phase phase;
     uint64_t ballot;
-    uint64_t
-        agreed; /* The acceptors that have granted this phase's request, as a bitmap by rank. */
+    /* The acceptors that have granted this phase's request, with one bit for each. */
+    uint64_t agreed;
     /* The highest-numbered proposal that a promise has reported. Its value is NULL if there is
      * none. */
     struct entry highest;

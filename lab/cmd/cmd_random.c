@@ -54,8 +54,9 @@ static void print_summary(const struct search *s, uint64_t first, uint64_t cpu_u
            r->steps, r->commits, r->events[TRACE_READ_READY], r->events[TRACE_BECAME_LEADER],
            r->events[TRACE_BEGIN], r->events[TRACE_INSTALL]);
     if (s->verdict.red) {
-        printf("\nVIOLATION in seed %" PRIu64 ", whose steps are above: %s\n", s->seed,
+        printf("\nVIOLATION in seed %" PRIu64 ": %s\n", s->seed,
                r->violation[0] != '\0' ? r->violation : s->verdict.text);
+        printf("Its steps are above, and docs/internals/properties.md has the rules. To repeat it:\n");
         printf("%s explore --random --engine %s --seed %" PRIu64 " --runs 1\n", cmd_program(), name,
                s->seed);
     }

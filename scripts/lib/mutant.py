@@ -101,7 +101,7 @@ class Mutant:
                 runs += int(count)
                 seconds -= float(cpu)
             if code != 0:
-                red = re.search(r"^VIOLATION in seed (\d+).*?: (([A-Z]\d+)?.*)\n.*--engine (\w+)", text, re.M)
+                red = re.search(r"^VIOLATION in seed (\d+).*?: (([A-Z]\d+)?.*)\n.*\n.*--engine (\w+)", text, re.M)
                 if red is None:
                     return {"property": "", "text": text[-200:], "seed": "?"}, runs
                 return {"property": red[3], "text": red[2], "seed": f"{red[4]}:{red[1]}"}, runs + 1

@@ -148,7 +148,7 @@ TEST(test_acceptor_promise_tells_what_was_accepted)
     accept(ballot(3, 2), 2, 42);
     accept(ballot(3, 2), 4, 44);
     pass(e.options.election_us); /* its leader is silent */
-    prepare(ballot(4, 3), 1, 5);
+    prepare(ballot(40, 3), 1, 5); /* above the ballot with which Basic Paxos fills the gaps */
     const struct message *m = sent(PAXOS_PROMISE, 3);
     assert_int_equal(m->entries_count, 2);
     assert_int_equal(m->entries[0].index, 2);

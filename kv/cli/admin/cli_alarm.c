@@ -75,7 +75,8 @@ static int run_list(struct cli *cli, const struct cli_args *args)
         cli_print(cli,
                   "quota: keys and history must fall below 90 %% of limits.quota_bytes; raise it, "
                   "or free up space\n");
-        cli_advise(cli, "a member whose memory is full gives this cause too; 'synod why' says so");
+        cli_advise(cli, "full memory has this cause too, and then a higher quota won't help; "
+                        "'synod why' tells which it is");
     }
     if (any(list, "disk")) {
         cli_print(cli,
