@@ -56,7 +56,8 @@ static void print_summary(const struct search *s, uint64_t first, uint64_t cpu_u
     if (s->verdict.red) {
         printf("\nVIOLATION in seed %" PRIu64 ": %s\n", s->seed,
                r->violation[0] != '\0' ? r->violation : s->verdict.text);
-        printf("Its steps are above, and docs/internals/properties.md has the rules. To repeat it:\n");
+        printf(
+            "Its steps are above, and docs/internals/properties.md has the rules. To repeat it:\n");
         printf("%s explore --random --engine %s --seed %" PRIu64 " --runs 1\n", cmd_program(), name,
                s->seed);
     }
