@@ -273,20 +273,21 @@ static void on_answer(struct accept_peer *peer, struct engine *e, struct flow *f
 
 void accept_queue_hear(struct accept_queue *q, struct engine *e, const struct message *m)
 {
-    bool answer = m->type == MSG_PAXOS_ACCEPTED || (m->type == MSG_PAXOS_NACK && !m->reject);
+    /* CHOSEN is an answer if it has the serial number of a request, and otherwise a notice. */
+    bool answer = m->type == MSG_PAXOS_ACCEPTED || (m->type == MSG_PAXOS_NACK && !m->reject) ||
+                  (m->type == MSG_PAXOS_CHOSEN && m->ctx != 0);
     bool values = m->type == MSG_PAXOS_CHOSEN && m->entries_count > 0;
     if (m->from == e->options.self || (!answer && !values && m->type != MSG_PAXOS_HEARTBEAT)) {
         return;
     }
     int rank = membership_rank(&e->options.members, m->from);
     ASSERT(rank >= 0);
-    if (values) {
-        for (uint32_t k = 0; k < m->entries_count; k++) {
-            items_withdraw(&q->peers[rank].flying, m->entries[k].index);
-        }
-    } else if (!answer) {
+    for (uint32_t k = 0; values && k < m->entries_count; k++) {
+        items_withdraw(&q->peers[rank].flying, m->entries[k].index);
+    }
+    if (m->type == MSG_PAXOS_HEARTBEAT) {
         q->peers[rank].ignores_probes = m->hint.index == 0;
-    } else if (!list_empty(&q->peers[rank].flying)) {
+    } else if (answer && !list_empty(&q->peers[rank].flying)) {
         on_answer(&q->peers[rank], e, &e->flows[rank], m);
     }
 }

@@ -113,6 +113,29 @@ TEST(test_accept_queue_peer_without_room_gets_only_probes_until_it_has_some)
     accept_queue_clear(&queue);
 }
 
+TEST(test_accept_queue_the_answer_that_a_slot_is_chosen_frees_the_window)
+{
+    for (uint64_t committed = 0; committed <= 1; committed++) {
+        start_queue(false);
+        add(1);
+        struct message *chosen = message_new(MSG_PAXOS_CHOSEN, 1);
+        chosen->from = PEER;
+        chosen->ctx = next().serial;
+        chosen->last = 1;
+        chosen->commit = committed;
+        if (committed == 0) {
+            chosen->epoch = BALLOT;
+            chosen->pos.index = 1;
+            message_add_entry(chosen, &(struct entry) {1, BALLOT + 1, command(1)});
+        }
+        accept_queue_hear(&queue, engine, chosen);
+        message_free(chosen);
+        assert_int_equal(engine->flows[RANK].bytes, 0);
+        assert_int_equal(accept_queue_deadline(&queue, engine), UINT64_MAX);
+        accept_queue_clear(&queue);
+    }
+}
+
 TEST(test_accept_queue_withdrawn_proposal_is_not_sent_again)
 {
     start_queue(false);
