@@ -16,6 +16,7 @@ enum {
     TOMBSTONE_BYTES = UNWRITTEN_ROW_BYTES + ROW_RECORD_KEY_SIZE + 8, /* the key comes on top */
     SAMPLES = 64,       /* the size of a range's keys is estimated from at most this many */
     REWRITE_COPIES = 3, /* the old row, the new one, and the store's copy */
+    PUT_FLAGS_BYTES = 4,
     KEYS_PER_SAMPLE = 16,
     DECODE_CHUNK = 4096,
     DECODE_MAX = 1 << 30,
@@ -67,8 +68,11 @@ static uint64_t of_range(const struct state *s, const Api__DeleteRangeRequest *r
 bool footprint_may_rewrite(uint8_t tag, struct bytes request)
 {
     static const uint8_t ignore_value[] = {5 << 3, 1}; /* field 5 of a PutRequest, set to true */
-    return tag == TAG_TXN && request.size > 0 &&
-           memmem(request.data, request.size, ignore_value, sizeof ignore_value) != NULL;
+    /* In a put, only ignore_lease follows that field, so a large value needs no search. */
+    const size_t size = tag == TAG_TXN ? request.size : u64_min(request.size, PUT_FLAGS_BYTES);
+    return (tag == TAG_TXN || tag == TAG_PUT) && size > 0 &&
+           memmem(request.data + request.size - size, size, ignore_value, sizeof ignore_value) !=
+               NULL;
 }
 
 static uint64_t of_put(const struct state *s, const Api__PutRequest *r)
@@ -105,7 +109,7 @@ static uint64_t of_revoke(const struct state *s, const Api__LeaseRevokeRequest *
 
 uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes request)
 {
-    if (tag != TAG_DELETE && tag != TAG_TXN && tag != TAG_LEASE_REVOKE) {
+    if (tag != TAG_PUT && tag != TAG_DELETE && tag != TAG_TXN && tag != TAG_LEASE_REVOKE) {
         return 0;
     }
     struct arena arena;
@@ -115,6 +119,7 @@ uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes r
     if (request_decode(tag, request, UINT32_MAX, &arena, &decoded) == OK) {
         const void *message = decoded.message;
         bytes = tag == TAG_DELETE ? of_range(s, message)
+                : tag == TAG_PUT  ? of_put(s, message)
                 : tag == TAG_TXN  ? of_txn(s, message)
                                   : of_revoke(s, message);
     }

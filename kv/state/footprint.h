@@ -17,8 +17,8 @@ uint64_t footprint_of_unwritten(const struct state *s);
 /* Returns what the deletion of every key would add to footprint_of_unwritten. */
 uint64_t footprint_of_deleting_all(const struct state *s);
 
-/* Whether the request may be a transaction whose puts keep their old values, which it then has to
- * load and write again. This is much cheaper than decoding it. */
+/* Whether the request may have puts that keep their old values, which it then has to load and write
+ * again. This is much cheaper than decoding it. */
 bool footprint_may_rewrite(uint8_t tag, struct bytes request);
 
 /* Returns what a command would need to delete ranges, revoke a lease or rewrite values. A

@@ -8,6 +8,7 @@ import urllib.request
 
 import pytest
 
+import raw_grpc
 from cgroups import MIB, LimitedCluster
 from load import BENCH
 from synod_cluster import OK, PATIENCE, REFUSED, wait_for
@@ -88,3 +89,10 @@ def test_a_transaction_that_rewrites_too_many_values_is_refused(c):
         call(c, "kv/txn", success=puts)
     assert b"lacks the memory" in refusal.value.read()
     assert call(c, "kv/txn", success=puts[:15])["succeeded"]
+
+    # The same puts, each in a call of its own, arrive at once and all succeed.
+    revision = int(call(c, "kv/range", key=text(b"a"))["header"]["revision"])
+    requests = [raw_grpc.put_request(base64.b64decode(key), b"") + b"\x28\x01" for key in keys_of(c)]
+    with raw_grpc.Caller(int(c[1].endpoint.rpartition(":")[2])) as caller:
+        caller.socket.sendall(b"".join(raw_grpc.call(2 * i + 1, raw_grpc.message(r)) for i, r in enumerate(requests)))
+        wait_for(lambda: c[1].metric("etcd_debugging_mvcc_current_revision") == revision + KEYS, "all puts")

@@ -165,6 +165,7 @@ static int entry_commands(struct applier *a)
         if (err == ERR_AGAIN) {
             context_mark(a->ctx, MARK_REPLICA_APPLY_WANTS_ROWS);
             row_fetcher_want(a->fetcher, WANTED_APPLY);
+            a->paused = true;
         }
         if (err != OK) {
             return err;

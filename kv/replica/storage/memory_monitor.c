@@ -74,16 +74,17 @@ bool memory_monitor_full(const struct memory_monitor *m, bool alarm)
 
 bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_args *args)
 {
-    if (args->tag == TAG_PUT) {
+    const bool is_put = args->tag == TAG_PUT;
+    if (is_put && !footprint_may_rewrite(args->tag, args->request)) {
         return true;
     }
     const uint64_t max = changes_max(m, lowest_limit(m));
-    if (footprint_of_deleting_all(m->ctx->state) <= max &&
+    if (!is_put && footprint_of_deleting_all(m->ctx->state) <= max &&
         (max >= AMPLE_BYTES || !footprint_may_rewrite(args->tag, args->request))) {
         return true; /* the usual case, which needs no decoding */
     }
     const uint64_t bytes = footprint_of_command(m->ctx->state, args->tag, args->request);
-    if (bytes > max) {
+    if (bytes > max && !is_put) { /* One put needs no more than if it had brought its value. */
         return false;
     }
     m->batch_bytes += bytes;
