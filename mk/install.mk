@@ -9,8 +9,8 @@ install_output = install -D -m 644 /dev/null '$(DESTDIR)$(PREFIX)/$2' && $1 >'$(
 UNIT_SED = sed $(if $(word 2,$(PREFIX)),-e 's|/usr/local/bin/synod|"&"|') -e 's|/usr/local/|$(PREFIX)/|'
 
 # Installed beside the manual: sample configurations, and the files that its pages link to.
-DOC_EXTRAS := cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml cluster-configs/helm CITATION.cff \
-              consensus/engine.h proto/configuration.proto lab/engines/template.c lab/play/play.h lab/scenario/scenario.h
+DOC_EXTRAS = cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml cluster-configs/helm CITATION.cff \
+             $(shell grep -ohE '\]\([a-z0-9_./]+\.([ch]|proto)\)' *.md docs/*/*.md | sed 's|^..[./]*||; s|.$$||')
 
 # The playground comes along if it was built, and is brought up to date first.
 install: all install-library $(wildcard $(WASM)/modules.js)
