@@ -9,9 +9,13 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "kv/state/mvcc/mvcc.h"
 #include "kv/state/rows.h"
 
-enum { NAME_SIZE_MAX = 512 };
+enum {
+    NAME_SIZE_MAX = 512,
+    SEARCH_KEYS_MAX = 2000000, /* The search of a larger index would hold up the node. */
+};
 
 struct damaged_key {
     struct revision revision;
@@ -47,18 +51,35 @@ struct damaged_key *damaged_key_new(struct store *state, struct revision revisio
         bytes_equal(store_iter_key(it), bytes_of(row, sizeof row)) &&
         row_record_parse(store_iter_value(it), &head) == OK) {
         add_key(&key->name, head.key);
-    } else {
-        text_add(&key->name, "a key");
     }
     store_iter_free(it);
     return key;
 }
 
-void damaged_keys_log_take(struct damaged_keys *keys, struct damaged_key *key)
+static void search_index(struct damaged_key *key, const struct index *index)
+{
+    const struct index_range all = {bytes_of("", 1), bytes_of("", 1)};
+    struct index_cursor cursor;
+    struct index_item item;
+    index_seek(index, &all, key->revision.main, &cursor);
+    while (index_size(index) <= SEARCH_KEYS_MAX && index_next(&cursor, &item)) {
+        if (revision_compare(item.mod, key->revision) == 0) {
+            add_key(&key->name, item.key);
+            return;
+        }
+    }
+    text_add(&key->name, "a key");
+}
+
+void damaged_keys_log_take(struct damaged_keys *keys, struct damaged_key *key,
+                           const struct state *state)
 {
     bool is_new = keys->count < DAMAGED_KEYS_MAX;
     for (uint32_t i = 0; is_new && i < keys->count; i++) {
         is_new = revision_compare(keys->logged[i], key->revision) != 0;
+    }
+    if (is_new && key->name.size == 0) {
+        search_index(key, state->mvcc->index);
     }
     if (is_new) {
         keys->logged[keys->count++] = key->revision;

@@ -257,7 +257,7 @@ static void read_done(void *ctx, struct job *base)
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->err == ERR_STATE_DAMAGED) {
         scrubber_job_failed(w->scrubber, "read");
-        damaged_keys_log_take(&w->damaged_keys, job->damaged);
+        damaged_keys_log_take(&w->damaged_keys, job->damaged, replica_state(w->context->replica));
     } else if (err_is_fatal(job->err)) {
         bool log = job->kind == JOB_LOAD;
         store_advise(server_fail(w->context, job->err, "%s database in %s: read failed: %s: %s",

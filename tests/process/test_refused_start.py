@@ -88,6 +88,18 @@ def test_a_list_that_meets_damage_says_so_and_the_log_names_the_key_once():
         assert c[1].log().count('the value of the key "k20\\x0a" at revision') == 1
 
 
+def test_the_log_also_names_a_key_that_was_lost_with_its_small_value():
+    with Cluster(nodes=1, sections=SETTINGS | {"limits": {"log_keep_entries": 8, "values_cache_bytes": 0}}) as c:
+        c.start()
+        fill(c, 300)
+        c.start()
+        for path in c[1].files("state/series/*.ldb"):
+            with path.open("r+b") as file:
+                file.write(b"damage")
+        wait_for(lambda: b"is damaged" in c.cli("get", "k00\n", flags=["--timeout", "300ms"]).stderr, "the get to fail")
+        c[1].says('the value of the key "k00\\x0a" at revision')
+
+
 def test_a_read_without_file_descriptors_advises_raising_the_limit():
     with Cluster(nodes=1, sections=SETTINGS) as c:
         c.start()
