@@ -88,6 +88,31 @@ int datadir_peek_key(void *ctx, const char *path, bool create, struct node_key *
     return err;
 }
 
+int datadir_recover_log(const char *dir, struct logstore *log, uint64_t from,
+                        struct logstore_recovery *ret_recovery, struct error *error)
+{
+    int err = logstore_recover(log, from, ret_recovery, error);
+    if (err != OK || !node_dir_has(dir, "written")) {
+        return err;
+    }
+    const uint32_t id = ret_recovery->welcome.id;
+    struct node_key key =
+        logstore_own_key(ret_recovery, id != 0 ? id : logstore_identity(log)->node);
+    if (node_key_none(&key)) {
+        struct tls_identity *file = NULL;
+        ERR_IGNORE(datadir_peek_key((void *) &file, node_dir_path(dir, "key").text, false, &key,
+                                    NULL)); /* Without the key, the witness says nothing. */
+        tls_identity_free(file);
+    }
+    err = logstore_witness(log, node_dir_path(dir, "written").text, &key, error);
+    if (err != ERR_STALE) {
+        return err;
+    }
+    error_clear(error);
+    logstore_recovery_release(ret_recovery);
+    return logstore_recover(log, from, ret_recovery, error);
+}
+
 /* ---- Opening */
 
 static int refuse_half_restored(const struct datadir *d, struct error *error)

@@ -87,6 +87,12 @@ void datadir_update_card(struct datadir *d, const struct configuration *now);
 /* Returns options for node_data_open or node_data_join, with which the key goes into d->key. */
 struct node_data_options datadir_data_options(struct datadir *d);
 
+/* Does logstore_recover for the log of a stopped node. The log also counts as condemned if
+ * DIR/written shows that it has lost its end. A copy of a directory may lack that file and its key.
+ */
+MUST_USE int datadir_recover_log(const char *dir, struct logstore *log, uint64_t from,
+                                 struct logstore_recovery *ret_recovery, struct error *error);
+
 /* An open_key of node_data.h that changes no file. `ctx` is a struct tls_identity **. */
 MUST_USE int datadir_peek_key(void *ctx, const char *path, bool create, struct node_key *ret_key,
                               struct error *error);

@@ -644,19 +644,6 @@ static int reopen_log(const struct node_data_options *o, struct node_data *data,
     return err != OK ? err : check_log_end(o, data, error);
 }
 
-/* D9: a stale log gets its mark although the start refuses, because a repair may see a copy of the
- * log without DIR/written. Only a writable log can take the mark. */
-static int judge_log_end(const struct node_data_options *o, struct node_data *data,
-                         struct error *error)
-{
-    int err = check_log_end(o, data, error);
-    if (err == ERR_STALE && data->log_on_hold) {
-        error_clear(error);
-        err = reopen_log(o, data, error);
-    }
-    return err;
-}
-
 /* Every flush rewrites the meta row. Returns 0 if there is none, or if it cannot be read. */
 static uint64_t meta_hash(struct store *state)
 {
@@ -730,7 +717,7 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
     err = err != OK ? err : check_engine(o, &data, error);
     err = err != OK ? err : check_members(o, &data, error);
     err = err != OK ? err : open_key(o, &data, error);
-    err = err != OK ? err : judge_log_end(o, &data, error);
+    err = err != OK ? err : check_log_end(o, &data, error);
     err = err != OK ? err : check_owner(o, &data, error);
     err = err != OK ? err : judge_state(o, &data, error);
     err = err != OK || o->read_only ? err : take_over(o, &data, error);

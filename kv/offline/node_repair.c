@@ -232,7 +232,9 @@ static int read_other(struct node_repair *n, uint32_t i, struct error *error)
         s->identity = *logstore_identity(log);
         /* The state may know of more chosen entries than the log. */
         s->applied = applied_by(dir, state_name(logstore_snapshots(log)));
-        err = logstore_recover(log, u64_max(survivor_chosen(n->survivors), 1), &s->log, error);
+        const uint64_t from = u64_max(survivor_chosen(n->survivors), 1);
+        err = s->damaged ? logstore_recover(log, from, &s->log, error)
+                         : datadir_recover_log(dir, log, from, &s->log, error);
     }
     if (err == OK && card->id != 0 && !fits_card(s, card)) {
         err = FAIL(error, ERR_CORRUPT,

@@ -560,10 +560,9 @@ static enum outcome judge(const struct life *l, const struct damage *d)
         expect_sound(l, &data);
         return SERVES;
     }
-    /* A stale log gets its mark (D9). Damage to dead rows shows only when LevelDB compacts. */
+    /* Damage to dead rows shows only when LevelDB compacts. */
     const bool found_late = seen == OK;
-    expect(found_late || (err == ERR_STALE ? states_hash() == states : files_hash(dir) == files),
-           "a refused start has changed a file");
+    expect(found_late || files_hash(dir) == files, "a refused start has changed a file");
     expect(!says("\n") && (names(d, d->path) || names(d, d->other)), "no file is named");
     expect(d->kind != FLIP || d->seems_torn || says("offset") || says("CURRENT") ||
                says("SEGMENTS") || says("/key"),

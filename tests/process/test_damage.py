@@ -149,7 +149,7 @@ def judge(c, rows, paths, heal):
     outcome = start(c, rows, paths, heal)
     if outcome == "refuse":
         assert contents(top, "state*") == states
-        assert "is stale" in report or contents(top, "log") == log  # A stale log gets its mark.
+        assert contents(top, "log") == log
     elif outcome != "serve" and "Startup may miss" not in report:
         assert contents(top, "damaged-*/state*") == states
     foretold = ("serve" if "is sound.\n" in report else "rebuild the state" if "rebuilds the state" in report

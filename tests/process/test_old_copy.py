@@ -5,9 +5,12 @@ it is started. With its newest data it comes back.
 """
 
 import os
+import pathlib
 import re
 import shutil
 import urllib.request
+
+import pytest
 
 from synod_cluster import LOCAL, OK, REFUSED, Cluster, synod, wait_for
 
@@ -127,6 +130,42 @@ def test_multipaxos_old_copy_is_refused():
 
 def test_paxos_old_copy_is_refused():
     old_copy("paxos")
+
+
+@pytest.mark.parametrize("store", ["segments", "leveldb"])
+def test_a_log_that_lost_its_end_stays_as_it_is_until_it_is_released(store):
+    with Cluster(nodes=3, sections=FAST | {"storage": {"log": store}}) as c:
+        top = pathlib.Path(c[VICTIM].data_dir)
+        release = ("release", "--data-dir", str(top))
+
+        def files():
+            return {path: path.read_bytes() for path in (top / "log").rglob("*") if path.is_file()}
+
+        def lose_the_end():
+            put_some(c, "before", node=VICTIM)
+            tail = max(path for path, data in files().items() if b"before" in data and path.suffix != ".ldb")
+            old = tail.read_bytes()
+            put_some(c, "after", node=VICTIM)
+            for i in 1, 2, 3:
+                c.kill(i)
+            whole = tail.read_bytes()
+            tail.write_bytes(old)
+            return tail, whole
+
+        c.start()
+        tail, whole = lose_the_end()
+        before = files()
+        must_refuse(c)
+        assert synod(*release).returncode == REFUSED
+        plan = synod("repair", "plan", "--data-dir", c[1].data_dir, str(top))
+        assert b"1 of 3 voters survive" in plan.stdout, plan
+        assert files() == before
+        tail.write_bytes(whole)
+        c.start()
+
+        lose_the_end()
+        assert b"is released" in synod(*release, "--accept-loss").stdout
+        assert b"nothing to release" in synod(*release).stdout
 
 
 def wait_heard(c, node):

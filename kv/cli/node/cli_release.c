@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "kv/cli/cli_internal.h"
+#include "kv/datadir/datadir.h"
 #include "kv/datadir/layout.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/log/logstore.h"
@@ -48,7 +49,7 @@ static int release(struct cli *cli, const char *dir, struct logstore *log, bool 
     const struct identity *identity = logstore_identity(log);
     struct logstore_recovery recovery = {0};
     int code = CLI_OK;
-    if (logstore_recover(log, UINT64_MAX, &recovery, &cli->failure) != OK) {
+    if (datadir_recover_log(dir, log, UINT64_MAX, &recovery, &cli->failure) != OK) {
         code = cli_fail(cli, CLI_LOCAL, "%s: the log cannot be read: %s", dir,
                         error_line(&cli->failure).text);
     } else if (!recovery.condemned) {
@@ -70,14 +71,15 @@ static int release(struct cli *cli, const char *dir, struct logstore *log, bool 
 static int run_release(struct cli *cli, const struct cli_args *args)
 {
     const char *dir = layout_find(&cli->arena, args->values[RELEASE_DATA_DIR].text);
-    const struct logstore_options options = {.condemned = true};
+    const bool accepted = args->values[RELEASE_ACCEPT_LOSS].set;
+    const struct logstore_options options = {.condemned = true, .read_only = !accepted};
     struct logstore *log = NULL;
     if (node_dir_stopped(dir, &cli->failure) != OK ||
         logstore_open(store_by_name("segments"), node_dir_path(dir, "log").text, &options, &log,
                       &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
-    int code = release(cli, dir, log, args->values[RELEASE_ACCEPT_LOSS].set);
+    int code = release(cli, dir, log, accepted);
     logstore_close(log);
     return code;
 }

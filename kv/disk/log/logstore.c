@@ -393,6 +393,8 @@ int logstore_release(struct logstore *s)
 {
     struct hard_state hard;
     int rc = logstore_load_hard(s, &hard, NULL);
+    /* What only the witness has said must be in the log before the witness is overwritten. */
+    rc = rc != OK || s->forgotten == 0 ? rc : logstore_condemn(s, s->seen, s->forgotten);
     if (rc != OK) {
         return rc;
     }

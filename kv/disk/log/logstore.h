@@ -124,8 +124,8 @@ uint16_t logstore_format(const struct logstore *s);
  * durable and without a sync of its own. It may lag, but is never ahead of a sound log. A file that
  * is missing, damaged or of another `key` says nothing. Call it once, before the first write.
  * A log that is read_only is only compared with the file.
- * Errors: ERR_STALE (the log lacks writes that the file has counted, and is condemned now),
- * ERR_CORRUPT, ERR_NO_SPACE, ERR_IO. `error` receives one line.
+ * Errors: ERR_STALE (the log lacks writes that the file has counted; it counts as condemned until
+ * it is closed, but no file changes), ERR_CORRUPT, ERR_NO_SPACE, ERR_IO. `error` receives one line.
  */
 MUST_USE int logstore_witness(struct logstore *s, const char *path, const struct node_key *key,
                               struct error *error);

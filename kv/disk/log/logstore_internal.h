@@ -33,6 +33,7 @@ struct logstore {
     uint64_t incarnation;
     bool condemned; /* this and `seen`: see struct logstore_recovery */
     uint64_t seen;
+    uint32_t forgotten; /* The configuration that the witness of a stale log names, or 0. */
     struct log_cursors at;
     int failure; /* of a write: `at` stays behind it, so later writes do not fit */
     struct store_batch *batch;

@@ -73,9 +73,10 @@ int logstore_witness(struct logstore *s, const char *path, const struct node_key
     }
     uint64_t seen = enc_get_u64(bytes + 4);
     if (seen > s->at.written) {
-        uint32_t configuration = epoch_configuration(enc_get_u64(bytes + 20));
-        rc = s->read_only ? OK : logstore_condemn(s, seen, configuration);
-        return rc == OK ? logstore_stale(s, seen, error) : explained(s, rc, error);
+        s->condemned = true;
+        s->seen = u64_max(s->seen, seen);
+        s->forgotten = epoch_configuration(enc_get_u64(bytes + 20));
+        return logstore_stale(s, seen, error);
     }
     s->incarnation =
         u64_max(s->incarnation, enc_get_u64(bytes + 12)); /* a start promises nothing */
