@@ -2,7 +2,7 @@
 
 .PHONY: check test test-unit test-clients test-pages test-long asan-test asan-quick tsan-test fuzz soak \
         contract benches browser screenshots lint portability portability-deps archives \
-        test-new-libraries test-deps release-check fresh-seeds fresh-search
+        sanitized-programs test-new-libraries test-deps release-check fresh-seeds fresh-search
 
 # What tests share: every .c below tests/ that is neither a test, a fuzz target nor a
 # benchmark; all of tests/support, whatever its name.
@@ -124,10 +124,11 @@ browser:
 
 # Everything that `make test` leaves out. The long kinds share a round, so that tests that compute fill
 # the time in which others wait.
+LONG_ROUNDS := rest clients,long,pages
 test-long: browser
 	@scripts/install-deps bubblewrap
 	@$(SUBMAKE) check
-	@scripts/run-tests --build $(BUILD) --only rest --only clients,long,pages
+	@scripts/run-tests --build $(BUILD) $(LONG_ROUNDS:%=--only %)
 
 asan-test: deps
 	@$(SUBMAKE) BUILD=asan check
@@ -137,6 +138,8 @@ asan-test: deps
 SANITIZED_PROCESS := as_etcd bad_input cli etcdctl export_import gateway heal large leases local_cluster \
                      maintenance snapshot_pipe streams tls
 SANITIZED := tests/unit/ tests/contract/ tests/paper/ tests/fuzz/ $(SANITIZED_PROCESS:%=process/test_%.py)
+sanitized-programs:
+	@$(SUBMAKE) -s $(call run_by,$(shell scripts/run-tests --list $(SANITIZED)))
 asan-quick:
 	@+FUZZ_ITERATIONS=100 $(MAKE) --no-print-directory BUILD=asan test T='$(SANITIZED)'
 
