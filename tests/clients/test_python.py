@@ -1,9 +1,21 @@
 """aetcd, on gRPC's C core: python/client.py."""
 
-from libraries import need, on_each_engine, output_folder, prepare
+import os
+import subprocess
+
+from console import blocks
+from libraries import need, on_each_engine, output_folder, prepare, three_nodes
+from synod_cluster import PATIENCE
 
 need("python3-pip", "pip3")
 out = output_folder("python")
 prepare("python", "pip3", "install", "--quiet", "--upgrade", "--no-compile", "--target", out,
         "--only-binary", ":all:", "--require-hashes", "--requirement", "requirements.txt")
 test_client = on_each_engine("python3", "python/client.py", PYTHONPATH=out)
+
+
+def test_the_example_of_the_guide():
+    (program,), (printed,) = (blocks("docs/guide/client-libraries.md", kind) for kind in ("python", "text"))
+    with three_nodes("raft") as c:
+        assert printed == subprocess.check_output(["python3", "-c", program, c[1].endpoint], text=True,
+                                                  env={**os.environ, "PYTHONPATH": out}, timeout=4 * PATIENCE)
