@@ -1,7 +1,7 @@
 /*
  * cli_cluster.c - cluster up and down: a whole cluster on this machine, and its directory.
  */
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/cluster.h"
 
 #include <errno.h>
 #include <fcntl.h>

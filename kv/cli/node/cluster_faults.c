@@ -14,7 +14,7 @@
 #include <uv.h>
 
 #include "base/mem.h"
-#include "kv/cli/node/cluster_targets.h"
+#include "kv/cli/cluster/cluster_targets.h"
 #include "net/peer/fault_list.h"
 #include "proto/live.pb-c.h"
 

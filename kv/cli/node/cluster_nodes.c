@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 #include "base/text/json.h"
-#include "kv/cli/node/cluster_targets.h"
+#include "kv/cli/cluster/cluster_targets.h"
 #include "net/peer/fault_list.h"
 
 #define LINES_DEFAULT 20

@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/text/shell.h"
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/cluster.h"
 #include "kv/cli/node/cli_review.h"
 #include "kv/datadir/node_dir.h"
 #include "proto/configuration.pb-c.h"

@@ -5,7 +5,7 @@
 #define SYNOD_KV_CLI_NODE_SERVE_OPTIONS_H
 
 #include "kv/cli/cli_internal.h"
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/cluster.h"
 #include "kv/config/config.h"
 #include "kv/config/etcd/etcd_node.h"
 #include "kv/server/server.h"

@@ -1,7 +1,7 @@
 /*
  * cluster_targets.c - see cluster_targets.h.
  */
-#include "kv/cli/node/cluster_targets.h"
+#include "kv/cli/cluster/cluster_targets.h"
 
 #include <string.h>
 

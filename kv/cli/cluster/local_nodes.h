@@ -5,8 +5,8 @@
  * The nodes are found by their command lines in /proc, so nothing is stored that could go stale.
  * Only this user's processes in this network namespace count.
  */
-#ifndef SYNOD_KV_CLI_LOCAL_NODES_H
-#define SYNOD_KV_CLI_LOCAL_NODES_H
+#ifndef SYNOD_KV_CLI_CLUSTER_LOCAL_NODES_H
+#define SYNOD_KV_CLI_CLUSTER_LOCAL_NODES_H
 
 #include "kv/cli/cli_internal.h"
 

@@ -1,7 +1,7 @@
 /*
  * local_nodes.c - see local_nodes.h.
  */
-#include "kv/cli/local_nodes.h"
+#include "kv/cli/cluster/local_nodes.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>

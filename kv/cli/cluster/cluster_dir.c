@@ -1,11 +1,11 @@
 /*
- * cli_cluster_members.c - which nodes a local cluster has now. The file lists only the founders;
+ * cluster_dir.c - which nodes a local cluster has now. The file lists only the founders;
  * the cards of the nodes (node_dir.h) say who has come, gone and moved since.
  */
 #include <dirent.h>
 #include <string.h>
 
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/cluster.h"
 #include "kv/datadir/node_dir.h"
 #include "net/address.h"
 

@@ -1,5 +1,5 @@
 /*
- * cli_cluster_node.c - how a node of a local cluster runs the commands of `synod cluster` for the
+ * cluster_buttons.c - how a node of a local cluster runs the commands of `synod cluster` for the
  * buttons of the live page.
  *
  * The node does not do that work itself. It must not block, and it would lose the lock on its
@@ -11,7 +11,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/cluster.h"
 #include "kv/server/server.h"
 
 void cluster_buttons_init(struct cluster_buttons *b, const struct cli_env *env, const char *dir)

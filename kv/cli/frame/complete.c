@@ -1,13 +1,13 @@
 /*
- * cli_completion.c - completion for shells, from the table of commands.
+ * complete.c - completion for shells, from the table of commands.
  */
 #include <string.h>
 
 #include "base/mem.h"
 #include "consensus/consensus.h"
 #include "kv/cli/cli_internal.h"
-#include "kv/cli/local_nodes.h"
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/local_nodes.h"
+#include "kv/cli/cluster/cluster.h"
 #include "kv/config/completion.h"
 #include "kv/config/config.h"
 #include "kv/config/config_keys.h"

@@ -1,5 +1,5 @@
 /*
- * cli_man.c - the manual pages, in roff: synod(1) from the table of commands, and synod.yaml(5)
+ * man.c - the manual pages, in roff: synod(1) from the table of commands, and synod.yaml(5)
  * from that of the settings.
  */
 #include <string.h>

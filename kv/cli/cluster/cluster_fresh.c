@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/cluster.h"
 #include "kv/disk/store_dir.h"
 #include "kv/offline/offline.h"
 

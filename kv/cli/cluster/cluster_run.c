@@ -1,5 +1,5 @@
 /*
- * cli_cluster_run.c - the processes of a local cluster: start, wait until ready, watch, stop.
+ * cluster_run.c - the processes of a local cluster: start, wait until ready, watch, stop.
  *
  * One loop of waiting for signals, SIGCHLD among them: this command does nothing else. Nodes get a
  * session of their own, so that a Ctrl-C in the terminal reaches only us and they are stopped once.
@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/cluster.h"
 #include "net/address.h"
 #include "net/peer/fault_list.h"
 

@@ -1,5 +1,5 @@
 /*
- * cli_cluster.h - a cluster of processes on this machine, in one directory.
+ * cluster.h - a cluster of processes on this machine, in one directory.
  *
  *     DIR/cluster.yaml    its configuration
  *     DIR/cluster.faults  the active faults, if there are any (net/peer/fault_list.h)
@@ -9,8 +9,8 @@
  *
  * A node runs while the file `lock` in its data directory is locked, whoever started it.
  */
-#ifndef SYNOD_KV_CLI_NODE_CLI_CLUSTER_H
-#define SYNOD_KV_CLI_NODE_CLI_CLUSTER_H
+#ifndef SYNOD_KV_CLI_CLUSTER_CLUSTER_H
+#define SYNOD_KV_CLI_CLUSTER_CLUSTER_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -5,10 +5,10 @@
  * A set of nodes has one bit for each index into the members of the cluster's configuration.
  * Functions that return an int give an enum cli_exit, and have explained any failure.
  */
-#ifndef SYNOD_KV_CLI_NODE_CLUSTER_TARGETS_H
-#define SYNOD_KV_CLI_NODE_CLUSTER_TARGETS_H
+#ifndef SYNOD_KV_CLI_CLUSTER_CLUSTER_TARGETS_H
+#define SYNOD_KV_CLI_CLUSTER_CLUSTER_TARGETS_H
 
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/cluster.h"
 
 struct Api__NodeView;
 

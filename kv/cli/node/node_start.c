@@ -1,5 +1,5 @@
 /*
- * cli_serve.c - `synod serve`: finds out which node to run and with what settings, and runs it.
+ * node_start.c - `synod serve`: finds out which node to run and with what settings, and runs it.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@
 #include "base/text/url.h"
 #include "consensus/member_urls.h"
 #include "kv/cli/cli_internal.h"
-#include "kv/cli/node/cli_cluster.h"
+#include "kv/cli/cluster/cluster.h"
 #include "kv/cli/node/cli_review.h"
 #include "kv/cli/node/etcd_member.h"
 #include "kv/cli/node/serve_options.h"
