@@ -11,12 +11,26 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/mem.h"
 #include "base/text/shell.h"
 #include "base/text/suggest.h"
-#include "base/mem.h"
 #include "base/version.h"
 #include "lab/cmd/cmd.h"
-#include "lab/cmd/cmd_completion.h"
+#include "lab/compare/library.h"
+
+static int run_completion(const struct cmd_args *args, struct buf *error);
+
+static const struct cmd cmd_completion = {
+    .name = "completion",
+    .about = "print a shell completion script",
+    .usage = "bash|zsh|fish [-- WORD...]",
+    .description = "Prints the script for a shell. Given WORDs, it prints the completions of the\n"
+                   "last one; the scripts call it that way.\n",
+    .notes = "  source <(synod-sim completion bash)\n",
+    .words_max = WORDS_ANY,
+    .words = WORD_SHELL,
+    .run = run_completion,
+};
 
 static const struct cmd *const commands[] = {&cmd_run,     &cmd_sweep,   &cmd_shrink, &cmd_check,
                                              &cmd_show,    &cmd_play,    &cmd_frames, &cmd_break,
@@ -24,33 +38,27 @@ static const struct cmd *const commands[] = {&cmd_run,     &cmd_sweep,   &cmd_sh
                                              &cmd_figures, &cmd_page,    &cmd_verify,
                                              &cmd_completion};
 
-const struct cmd *cmd_at(size_t i)
-{
-    return i < ARRAY_SIZE(commands) ? commands[i] : NULL;
-}
+static struct cmd_view views[ARRAY_SIZE(commands)];
+static const struct cli_command *listed[ARRAY_SIZE(commands) + 1];
 
-static const char overview_head[] =
-    "synod-sim - runs a whole Synod cluster in one process: real nodes on a\n"
-    "simulated network, with simulated disks and clocks. It injects faults, checks\n"
-    "every property after every event, and reproduces a run exactly from its seed.\n"
-    "\n"
-    "Usage: synod-sim COMMAND [ARGUMENT...] [FLAG...]\n"
-    "\n";
-
-static const char overview_tail[] =
-    "\n"
-    "  --help, --version    also: synod-sim COMMAND --help\n"
-    "\n"
-    "First steps:\n"
-    "  synod-sim run raft:42                      run one seed and show the result\n"
-    "  synod-sim sweep --engine all --seeds 300   run many and list the failures\n"
-    "  synod-sim show raft:42 --html run.html     draw a run as a diagram\n"
-    "  synod-sim play crash-leader                replay a fault on every engine\n"
-    "  synod-sim compare isolate-leader           compare engines under one fault\n"
-    "  synod-sim verify --endpoints HOST:PORT     check a running cluster\n"
-    "\n"
-    "Exit codes: 0 green (passed); 1 red (failed); 2 usage error, bad input or\n"
-    "unwritable output; 3 no verdict; 130 interrupted.\n";
+static const struct cli_program sim = {
+    .name = "synod-sim",
+    .summary =
+        "runs real nodes on a simulated network with simulated disks and clocks, injects "
+        "faults, checks every property after every event, and reproduces a run from its seed",
+    .commands = listed,
+    .name_width = 11,
+    .first_steps = "  synod-sim run raft:42                      run one seed and show the result\n"
+                   "  synod-sim sweep --engine all --seeds 300   run many and list the failures\n"
+                   "  synod-sim show raft:42 --html run.html     draw a run as a diagram\n"
+                   "  synod-sim play crash-leader                replay a fault on every engine\n"
+                   "  synod-sim compare isolate-leader           compare engines under one fault\n"
+                   "  synod-sim verify --endpoints HOST:PORT     check a running cluster\n"
+                   "  synod-sim --version                        print the version\n"
+                   "  synod-sim --man | man -l -                 read the manual page\n",
+    .exit_codes = "Exit codes: 0 green (passed); 1 red (failed); 2 usage error, bad input or\n"
+                  "unwritable output; 3 no verdict; 130 interrupted.\n",
+};
 
 /* ---- What only a main may do ---- */
 
@@ -130,13 +138,28 @@ static int end_output(int result)
 
 /* ---- Which command ---- */
 
-static void print_overview(void)
+static void offer_scripts(const struct cli_line *l, enum cli_word kind)
 {
-    (void) fputs(overview_head, stdout);
-    for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
-        (void) printf("  %-11s %s\n", commands[i]->name, commands[i]->about);
+    struct compare_script *scripts = NULL;
+    uint32_t count = 0;
+    const int err = library_load(NULL, 0, &scripts, &count, l->ctx);
+    for (uint32_t i = 0; kind == WORD_SCRIPT && err == OK && i < count; i++) {
+        cli_offer(l, "", scripts[i].name, "");
     }
-    (void) fputs(overview_tail, stdout);
+    library_release(scripts, count);
+}
+
+static int run_completion(const struct cmd_args *args, struct buf *error)
+{
+    struct buf out;
+    struct cli_line line = {&sim, &out, .offer_own = offer_scripts, .ctx = error};
+    buf_init(&out, SIZE_MAX / 2);
+    if (args->cli.words_count == 0 ||
+        !cli_complete(&line, args->cli.words, args->cli.words_count)) {
+        return cmd_wrong(error, "name a shell: bash, zsh or fish");
+    }
+    cmd_print_take(&out, false);
+    return CMD_GREEN;
 }
 
 static int unknown_command(const char *word)
@@ -168,6 +191,12 @@ static int run_command(int argc, char **argv)
 
 static int dispatch(int argc, char **argv)
 {
+    struct buf out;
+    buf_init(&out, SIZE_MAX / 2);
+    for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
+        cmd_view_init(&views[i], commands[i]);
+        listed[i] = &views[i].command;
+    }
     if (argc < 2) {
         (void) fputs("synod-sim: no command given; see synod-sim --help\n", stderr);
         return CMD_USAGE;
@@ -179,7 +208,13 @@ static int dispatch(int argc, char **argv)
     }
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
         strcmp(argv[1], "help") == 0) {
-        print_overview();
+        cli_help_overview(&sim, NULL, &out);
+        cmd_print_take(&out, true);
+        return CMD_GREEN;
+    }
+    if (strcmp(argv[1], "--man") == 0) {
+        cli_man_program(&sim, &out);
+        cmd_print_take(&out, false);
         return CMD_GREEN;
     }
     if (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "version") == 0) {

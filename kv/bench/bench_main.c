@@ -15,15 +15,14 @@
 #include "kv/bench/bench_cpu.h"
 #include "kv/bench/bench_load.h"
 #include "kv/bench/bench_show.h"
+#include "kv/cli/frame/command.h"
 #include "kv/client/cli_login.h"
-#include "kv/config/cli_options.h"
-#include "kv/client/endpoints.h"
 #include "kv/client/client.h"
+#include "kv/client/endpoints.h"
 
 enum { EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, ERROR_MAX = 4096, HELP_MAX = 16384 };
 
-static const char usage[] =
-    "usage: synod-bench put|get|watch|lease|update [FLAG...]\n\n"
+static const char description[] =
     "Generates load on a Synod or etcd cluster and reports throughput, latency and server CPU "
     "time.\n"
     "Without --rate, each client waits for its response, so a stall delays few calls (closed "
@@ -36,15 +35,7 @@ static const char usage[] =
     "watch puts keys that have watchers, and fails unless the expected number of events arrives.\n"
     "lease gives each key its own lease, then measures keep-alives for them in turn.\n"
     "update acts like Kubernetes: it gets a key, then puts it unless it has changed. One call in\n"
-    "1000 lists a page of 500 keys.\n\n"
-    "Flags:\n";
-
-static const char usage_tail[] =
-    "\n"
-    "Exit codes: 0 all calls succeeded; 1 some failed; 2 usage error; 3 endpoint unreachable.\n\n"
-    "Examples:\n"
-    "  synod-bench put --clients 256 --duration 10s\n"
-    "  synod-bench get --consistency s --endpoints 127.0.0.1:2379,127.0.0.1:22379\n";
+    "1000 lists a page of 500 keys.\n";
 
 enum {
     ENDPOINTS,
@@ -71,6 +62,7 @@ enum {
     SEED,
     SERVER_PIDS,
     WRITE_OUT,
+    MAN,
     HELP,
 };
 
@@ -148,6 +140,7 @@ static const struct cli_flag flags[] = {
                      "the endpoints' ports)",
                      NULL},
     [WRITE_OUT] = {"write-out", 'w', FLAG_CHOICE, "FORMAT", "simple or json", formats},
+    [MAN] = {"man", 0, FLAG_SWITCH, NULL, "print the manual page in roff", NULL},
     [HELP] = {"help", 'h', FLAG_SWITCH, NULL, "show this help", NULL},
 };
 
@@ -175,12 +168,30 @@ static int wrong_for(const struct buf *error)
     return wrong(text);
 }
 
-static void show_help(void)
+static void show_help(bool as_manual)
 {
+    static const struct cli_command loads = {
+        .group = "Workloads",
+        .name = "put|get|watch|lease|update",
+        .summary = "measure a cluster under this workload",
+        .description = description,
+        CLI_FLAGS(flags),
+        .notes = "Exit codes: 0 all calls succeeded; 1 some failed; 2 usage error; 3 endpoint "
+                 "unreachable.\n",
+        .examples =
+            "  synod-bench put --clients 256 --duration 10s\n"
+            "  synod-bench get --consistency s --endpoints 127.0.0.1:2379,127.0.0.1:22379\n",
+    };
+    const struct cli_program bench = {"synod-bench", "load for a cluster of Synod or etcd",
+                                      .commands = (const struct cli_command *[]) {&loads, NULL}};
     struct buf out;
     buf_init(&out, HELP_MAX);
-    ERR_IGNORE(cli_describe(flags, ARRAY_SIZE(flags), &out)); /* it fits */
-    (void) printf("%s%.*s%s", usage, (int) out.size, (const char *) out.data, usage_tail);
+    if (as_manual) {
+        cli_man_program(&bench, &out);
+    } else {
+        cli_help_command(&bench, &loads, &out);
+    }
+    (void) printf("%.*s", (int) out.size, (const char *) out.data);
     buf_release(&out);
 }
 
@@ -393,8 +404,8 @@ int main(int argc, char **argv)
         (void) fprintf(stderr, "%.*s\n", (int) error.size, (const char *) error.data);
         return EXIT_USAGE;
     }
-    if (args.values[HELP].set) {
-        show_help();
+    if (args.values[HELP].set || args.values[MAN].set) {
+        show_help(args.values[MAN].set);
         return 0;
     }
     if (set_options(&setup, &args, &error) != 0) {

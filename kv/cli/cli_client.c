@@ -71,37 +71,6 @@ static const char *where(const struct cli *cli, const struct client_result *resu
                : client_endpoint(client_blocking_client(cli->client), (uint32_t) result->endpoint);
 }
 
-/* The flags of cli->aim that this command lacks, for a shell; "" if it talks to no server. */
-static const char *missing_flags(struct cli *cli, const char *line)
-{
-    char first[32] = "";
-    char second[32] = "";
-    const char *flags = "";
-    (void) sscanf(line, "'synod %31s %31s", first, second); /* what is missing stays empty */
-    const struct cli_command *command = cli_command_find(first, second);
-    for (uint32_t i = 0; command != NULL && command->client && i < COMMON_COUNT; i++) {
-        const char *flag = cli_format(cli, " --%s ", cli_common_flags[i].name);
-        const char *value = cli->aim[i];
-        if (value != NULL && strstr(line, flag) == NULL && strstr(line, " --help") == NULL) {
-            flags = cli_format(cli, "%s%s%s", flags, flag, shell_word(value).text);
-        }
-    }
-    return flags;
-}
-
-const char *cli_aimed(struct cli *cli, const char *text)
-{
-    const char *done = "";
-    const char *begin;
-    const char *end;
-    while ((begin = strstr(text, "'synod ")) != NULL && (end = strchr(begin + 1, '\'')) != NULL) {
-        const char *flags = missing_flags(cli, cli_format(cli, "%.*s", (int) (end - begin), begin));
-        done = cli_format(cli, "%s%.*s%s'", done, (int) (end - text), text, flags);
-        text = end + 1;
-    }
-    return cli_format(cli, "%s%s", done, text);
-}
-
 void cli_advise(struct cli *cli, const char *text)
 {
     for (const char *at = cli_aimed(cli, text); *at != '\0'; at++) {
@@ -180,7 +149,7 @@ const char *cli_advice(struct cli *cli, const char *text)
 
 /* etcd's API has only "no leader" for a missing quorum, which misleads under Basic Paxos. The node
  * is asked for its engine by a client of its own, because another call would free the result. */
-static const char *cause_in_words(const struct cli *cli, const struct client_result *result)
+static const char *cause_in_words(struct cli *cli, const struct client_result *result)
 {
     if (strcmp(result->text, REFUSAL_NO_LEADER) != 0 || result->endpoint < 0) {
         return result->text;
@@ -190,13 +159,15 @@ static const char *cause_in_words(const struct cli *cli, const struct client_res
                         .endpoints = {cli->endpoints[result->endpoint]},
                         .endpoints_count = 1,
                         .tls = cli->tls};
-    struct cli_node_status row = {0};
-    arena_init(&probe.arena, cli->arena.chunk_size, cli->arena.size_max);
-    const bool leaderless = cli_ask_status(&probe, &row) == CLI_OK && row.status != NULL &&
-                            strcmp(row.status->synod_engine, "paxos") == 0;
+    const Api__StatusRequest request = API__STATUS_REQUEST__INIT;
+    const Api__StatusResponse *status = NULL;
+    if (cli_connect(&probe) == CLI_OK) {
+        const struct client_request call = {.path = CLIENT_STATUS, .timeout_ms = probe.timeout_ms};
+        const struct client_result answer = cli_try(&probe, call, &request.base);
+        status = cli_unpack(cli, &answer, &api__status_response__descriptor);
+    }
     client_blocking_free(probe.client);
-    arena_release(&probe.arena);
-    return leaderless ? "no quorum" : result->text;
+    return status && strcmp(status->synod_engine, "paxos") == 0 ? "no quorum" : result->text;
 }
 
 /* What to say about a result that is not OK. */

@@ -1,150 +1,27 @@
 /*
- * cli_help.c - help, from the table of commands, and version.
+ * cli_help.c - the commands help, version and completion.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "base/version.h"
-#include "kv/cli/cli_internal.h"
+#include "kv/cli/cluster/cluster.h"
+#include "kv/cli/cluster/local_nodes.h"
 #include "kv/cli/terminal.h"
-#include "kv/config/etcd/etcd_flags.h"
 
-static const char *const formats[] = {"simple", "json", "table", NULL};
-
-const struct cli_flag cli_common_flags[] = {
-    [COMMON_HELP] = {"help", 'h', FLAG_SWITCH, NULL, "show this help", NULL},
-    [COMMON_ENDPOINTS] =
-        {"endpoints", 0, FLAG_TEXT, "LIST",
-         "servers to contact: HOST:PORT,... (default $SYNOD_ENDPOINTS, or " ENDPOINT_DEFAULT ")",
-         NULL},
-    [COMMON_USER] = {"user", 0, FLAG_TEXT, "NAME", CLI_USER_HELP, NULL},
-    [COMMON_PASSWORD] = {"password", 0, FLAG_TEXT, "TEXT", CLI_PASSWORD_HELP, NULL},
-    [COMMON_CACERT] = CLI_FLAG_CACERT,
-    [COMMON_CERT] = CLI_FLAG_CERT,
-    [COMMON_KEY] = CLI_FLAG_KEY,
-    [COMMON_TIMEOUT] = {"timeout", 0, FLAG_DURATION, "TIME",
-                        "total timeout, including retries (default " HELP_NUMBER(
-                            CLI_TIMEOUT_S) "s)",
-                        NULL},
-    [COMMON_COMMAND_TIMEOUT] = {"command-timeout", 0, FLAG_DURATION, "TIME",
-                                "etcdctl's name for --timeout", NULL},
-    [COMMON_DIAL_TIMEOUT] = {"dial-timeout", 0, FLAG_DURATION, "TIME",
-                             "timeout of each attempt to connect", NULL},
-    [COMMON_WRITE_OUT] = {"write-out", 'w', FLAG_CHOICE, "FORMAT",
-                          "simple (default), json or table", formats},
-};
-
-const struct cli_flag *cli_flag_at(const struct cli_command *c, uint32_t i)
+bool cli_print_help(struct cli *cli, const struct cli_command *command, const char *word)
 {
-    uint32_t own = c == NULL ? 0 : c->flags_count;
-    uint32_t common = c == NULL || c->client ? COMMON_COUNT : COMMON_HELP + 1;
-    return i < own ? &c->flags[i] : i - own < common ? &cli_common_flags[i - own] : NULL;
-}
-
-const struct cli_flag *cli_flag_of(const struct cli_command *c, const char *word)
-{
-    const struct cli_flag *f;
-    for (uint32_t i = 0; (f = cli_flag_at(c, i)) != NULL; i++) {
-        bool same = word[1] == '-' ? bytes_equal(bytes_str(f->name),
-                                                 bytes_of(word + 2, strcspn(word + 2, "=")))
-                                   : word[1] != '\0' && word[1] == f->letter;
-        if (same && f->argument != NULL) {
-            return f;
-        }
+    if (command != NULL) {
+        cli_help_command(cli->program, command, &cli->out);
+    } else {
+        cli_help_overview(cli->program, word, &cli->out);
     }
-    return NULL;
-}
-
-bool cli_flag_has_value(const char *word)
-{
-    return word[1] == '-' ? strchr(word, '=') != NULL : strlen(word) > 2;
-}
-
-/* ---- Help ---- */
-
-static const char overview_head[] =
-    "synod - a replicated key-value store: Paxos, Multi-Paxos and Raft behind one API\n"
-    "\n"
-    "Usage: synod COMMAND [ARGUMENT...] [FLAG...]\n";
-
-static const char overview_tail[] =
-    "\n"
-    "First steps:\n"
-    "  synod cluster up --nodes 3            start a local cluster; Ctrl-C stops it\n"
-    "  synod put greeting hello              in another terminal\n"
-    "  synod get greeting\n"
-    "  synod status\n\n";
-
-static const char exit_codes[] =
-    "Exit codes: 0 success (a missing key is not an error); 1 the server refused; 2 usage\n"
-    "error; 3 no server was reachable, so nothing was done; 4 a request got no response, so\n"
-    "a write may or may not have been applied; 5 a local problem: configuration, data,\n"
-    "files; 6 a port is in use.\n";
-
-/* Breaks the help in stdout's buffer to the width of the terminal. */
-static void fit(struct cli *cli)
-{
     if (cli->columns > 0) {
         const struct bytes text = arena_copy(&cli->arena, buf_bytes(&cli->out));
         buf_clear(&cli->out);
         terminal_fold(&cli->out, text, cli->columns);
     }
-}
-
-void cli_help_overview(struct cli *cli)
-{
-    const char *group = "";
-    cli_print_bytes(cli, bytes_str(overview_head));
-    for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
-        const struct cli_command *c = cli_command_at(i);
-        if (strcmp(group, c->group) != 0) {
-            group = c->group;
-            cli_print(cli, "\n%s:\n", group);
-        }
-        cli_print(cli, "  %-22s %s\n", c->name, c->summary);
-    }
-    cli_print(cli,
-              "%s%s\n'synod help COMMAND' or 'synod COMMAND --help' shows flags and examples.\n",
-              overview_tail, exit_codes);
-    fit(cli);
-}
-
-bool cli_help_group(struct cli *cli, const char *word)
-{
-    bool found = false;
-    for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
-        const struct cli_command *c = cli_command_at(i);
-        if (cli_in_group(c, word)) {
-            cli_print(cli, "  %-22s %s\n", c->name, c->summary);
-            found = true;
-        }
-    }
-    fit(cli);
-    return found;
-}
-
-void cli_help_command(struct cli *cli, const struct cli_command *command)
-{
-    cli_print(cli, "synod %s - %s\n\n", command->name, command->summary);
-    cli_print(cli, "Usage: synod %s%s%s [FLAG...]\n", command->name,
-              command->arguments[0] == '\0' ? "" : " ", command->arguments);
-    if (command->description != NULL) {
-        cli_print(cli, "\n");
-        cli_print_bytes(cli, bytes_str(command->description));
-    }
-    cli_print(cli, "\nFlags:\n");
-    for (uint32_t i = 0; cli_flag_at(command, i) != NULL; i++) {
-        ERR_IGNORE(cli_describe(cli_flag_at(command, i), 1, &cli->out)); /* no limit */
-    }
-    if (command == &cli_etcd) {
-        etcd_flags_describe(&cli->out);
-    }
-    if (command->examples[0] != '\0') {
-        cli_print(cli, "\nExamples:\n");
-        cli_print_bytes(cli, bytes_str(command->examples));
-    }
-    fit(cli);
+    return cli->out.size > 0;
 }
 
 static const char *const pages[] = {"synod.1", "synod.yaml.5", NULL};
@@ -155,23 +32,17 @@ static const struct cli_flag help_flags[] = {
 
 static int run_help(struct cli *cli, const struct cli_args *args)
 {
-    if (args->values[0].set && args->values[0].number == 0) {
-        cli_man_commands(cli, exit_codes);
-        return CLI_OK;
-    }
-    if (args->values[0].set) {
-        cli_man_settings(cli);
-        return CLI_OK;
-    }
-    if (args->words_count == 0) {
-        cli_help_overview(cli);
-        return CLI_OK;
-    }
+    const char *first = args->words_count > 0 ? args->words[0] : NULL;
     const char *second = args->words_count > 1 ? args->words[1] : "";
-    const struct cli_command *command = cli_command_find(args->words[0], second);
-    if (command != NULL) {
-        cli_help_command(cli, command);
-    } else if (args->words_count > 1 || !cli_help_group(cli, args->words[0])) {
+    const struct cli_command *c = first ? cli_command_find(cli->program, first, second) : NULL;
+    if (args->values[0].set && args->values[0].number == 0) {
+        cli_man_program(cli->program, &cli->out);
+    } else if (args->values[0].set) {
+        ERR_IGNORE(config_print_help(&cli->out)); /* The buffer has no limit. */
+        char *help = cli_format(cli, "%.*s", (int) cli->out.size, (const char *) cli->out.data);
+        buf_clear(&cli->out);
+        cli_man_settings(help, &cli->out);
+    } else if ((c == NULL && args->words_count > 1) || !cli_print_help(cli, c, first)) {
         return cli_fail(cli, CLI_USAGE, "unknown command '%.60s'; see 'synod help'",
                         cli_join(cli, (const char *const *) args->words, args->words_count, " "));
     }
@@ -181,7 +52,7 @@ static int run_help(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_help = {
     .group = "Other",
     .name = "help",
-    .arguments = "[COMMAND [SUBCOMMAND]]",
+    CLI_WORDS("[COMMAND [SUBCOMMAND]]", 0, 2, WORD_COMMAND),
     .summary = "list the commands, or explain one",
     .examples = "  synod help\n  synod help cluster up\n  synod help --man synod.1 | man -l -\n",
     CLI_FLAGS(help_flags),
@@ -204,4 +75,62 @@ const struct cli_command cli_version = {
     .summary = "print the version of this program",
     .examples = "  synod version\n",
     .run = run_version,
+};
+
+/* ---- Completion ---- */
+
+/* The names come from a file, because a key press must not wait for a server. */
+static void offer_nodes(const struct cli_line *l, enum cli_word kind)
+{
+    struct cli *cli = l->ctx;
+    const char *dir = l->dir != NULL ? l->dir : cluster_default_dir(cli);
+    struct config *config = NULL;
+    if (l->command->client && l->dir == NULL) {
+        const char *given = cli_getenv(cli, "SYNOD_ENDPOINTS");
+        const bool remote =
+            l->endpoints || (given != NULL && strstr(given, ENDPOINT_DEFAULT) == NULL);
+        dir = remote ? NULL : local_nodes_add(cli);
+    }
+    if (dir == NULL ||
+        config_load(l->config != NULL ? l->config : cli_format(cli, "%s/cluster.yaml", dir),
+                    &config, &cli->error) != OK) {
+        return;
+    }
+    /* The commands of a local cluster also take roles, and lists with commas. */
+    static const char *const roles[] = {"leader", "follower", "all"};
+    const bool local = kind == WORD_NODES;
+    const char *comma = local ? strrchr(l->begun, ',') : NULL;
+    const char *listed =
+        comma == NULL ? "" : cli_format(cli, "%.*s,", (int) (comma - l->begun), l->begun);
+    for (uint32_t i = 0; i < config->cluster.members_count; i++) {
+        cli_offer(l, listed, config->cluster.members[i].name, "");
+    }
+    for (size_t i = 0; local && i < ARRAY_SIZE(roles); i++) {
+        cli_offer(l, listed, roles[i], "");
+    }
+    config_free(config);
+}
+
+static int run_completion(struct cli *cli, const struct cli_args *args)
+{
+    struct cli_line line = {cli->program, &cli->out, .offer_own = offer_nodes, .ctx = cli};
+    if (!cli_complete(&line, args->words, args->words_count)) {
+        return cli_fail(cli, CLI_USAGE, "no completion for '%.60s'; choose bash, zsh or fish",
+                        args->words[0]);
+    }
+    return CLI_OK;
+}
+
+const struct cli_command cli_completion = {
+    .group = "Other",
+    .name = "completion",
+    CLI_WORDS("bash|zsh|fish [-- WORD...]", 1, WORDS_ANY, WORD_SHELL),
+    .summary = "print a shell completion script",
+    .description =
+        "'make install' puts the scripts where the shells find them. Given WORDs, the command\n"
+        "prints the completions of the last one; the scripts call it that way.\n",
+    .examples = "  source <(synod completion bash)\n"
+                "  source <(synod completion zsh)\n"
+                "  synod completion fish | source\n",
+    .run = run_completion,
 };

@@ -15,11 +15,12 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/text/text.h"
 #include "kv/cli/cli.h"
+#include "kv/cli/frame/command.h"
 #include "kv/client/cli_login.h"
 #include "kv/client/client.h"
 #include "kv/client/endpoints.h"
-#include "kv/config/cli_options.h"
 
 /* The defaults of --timeout: that of etcdctl's --command-timeout, and one for long work. */
 #define CLI_TIMEOUT_S 5
@@ -30,11 +31,8 @@ enum { CLI_RETRY_MS = 200 }; /* the pause of a command that does not give up */
 /* The timeout of a call that waits for other clients: a year. */
 #define CLI_FOREVER_MS (UINT64_C(365) * 24 * 3600 * 1000)
 
-struct cli;
 struct config;
 struct config_address;
-struct etcd_input;
-struct etcd_node;
 struct json;
 struct snapshot_file;
 struct why_views;
@@ -50,21 +48,6 @@ struct Api__StatusResponse;
 struct ProtobufCBinaryData;
 struct ProtobufCMessage;
 struct ProtobufCMessageDescriptor;
-
-struct cli_command {
-    const char *group;       /* heading in the overview */
-    const char *name;        /* "get", "cluster up" */
-    char arguments[48];      /* "KEY [RANGE_END]", "[COPY...]" or ""; cli.c counts words by it */
-    const char *summary;     /* one line, lower case, no full stop */
-    const char *description; /* paragraphs; NULL: none */
-    const char *examples;    /* lines, indented by two */
-    const struct cli_flag *flags;
-    uint32_t flags_count;
-    bool client; /* takes the common flags, and talks to servers */
-    int (*run)(struct cli *cli, const struct cli_args *args); /* gives an enum cli_exit */
-};
-
-#define CLI_FLAGS(table) .flags = (table), .flags_count = ARRAY_SIZE(table)
 
 /* The flags every command, and every client's command, has besides its own. */
 extern const struct cli_flag cli_common_flags[];
@@ -86,6 +69,7 @@ enum cli_common {
 /* One run of the program. */
 struct cli {
     const struct cli_env *env;
+    const struct cli_program *program;
     const struct cli_command *command;
     struct buf out;       /* stdout, see cli_flush */
     uint32_t columns;     /* the width of the terminal at stdout; 0: the bytes stay exact */
@@ -112,40 +96,13 @@ struct cli {
     struct client_blocking *client; /* made by cli_connect */
 };
 
-extern const struct cli_command cli_serve, cli_release, cli_status, cli_defrag, cli_hash, cli_cert;
-extern const struct cli_command cli_member_list, cli_member_add, cli_member_remove, cli_member_lead;
-extern const struct cli_command cli_member_replace, cli_member_promote, cli_member_update;
-extern const struct cli_command cli_repair_plan, cli_repair_apply, cli_members, cli_migrate;
-extern const struct cli_command cli_cluster_up, cli_cluster_down, cli_cluster_status;
-extern const struct cli_command cli_cluster_start, cli_cluster_stop, cli_why, cli_top;
-extern const struct cli_command cli_cluster_init, cli_etcd;
-extern const struct cli_command cli_cluster_engine, cli_cluster_renew, cli_cluster_format;
-extern const struct cli_command cli_put, cli_get, cli_del, cli_txn, cli_watch, cli_compact;
-extern const struct cli_command cli_export, cli_import;
-extern const struct cli_command cli_lease_grant, cli_lease_revoke, cli_lease_ttl, cli_lease_list;
-extern const struct cli_command cli_snapshot_save, cli_snapshot_status, cli_snapshot_restore;
-extern const struct cli_command cli_alarm_list, cli_alarm_disarm;
-extern const struct cli_command cli_inspect, cli_check, cli_dump_log, cli_dump_state,
-    cli_dump_leveldb;
-extern const struct cli_command cli_lease_keep_alive, cli_lock, cli_elect;
-extern const struct cli_command cli_user_add, cli_user_passwd, cli_user_delete, cli_user_get;
-extern const struct cli_command cli_user_list, cli_user_grant_role, cli_user_revoke_role;
-extern const struct cli_command cli_role_add, cli_role_delete, cli_role_get, cli_role_list;
-extern const struct cli_command cli_role_grant_permission, cli_role_revoke_permission;
-extern const struct cli_command cli_auth_enable, cli_auth_disable, cli_auth_status;
-
-/* All commands; NULL past the end. */
-const struct cli_command *cli_command_at(uint32_t i);
-
-/* The command that `first` names, alone or with `second`; NULL: there is none. */
-const struct cli_command *cli_command_find(const char *first, const char *second);
-
-/* Whether this is the first of the two words of its name. */
-bool cli_in_group(const struct cli_command *c, const char *word);
-
-/* ---- cli.c ---- */
+/* ---- cli_context.c ---- */
 
 uint64_t cli_now_ms(void); /* monotonic */
+
+/* The text, with cli->aim added to each 'synod COMMAND' in it that talks to servers. So a pasted
+ * command reaches this cluster and no other. It lives as long as the command. */
+const char *cli_aimed(struct cli *cli, const char *text);
 
 /* "synod get: TEXT" on stderr, through cli_aimed. Gives `code` back. */
 int cli_fail(struct cli *cli, int code, const char *format, ...)
@@ -174,7 +131,7 @@ const char *cli_getenv(const struct cli *cli, const char *name);
 void cli_flush(struct cli *cli);
 
 /* A text of any length, which lives as long as the command. */
-char *cli_format(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
+#define cli_format(cli, ...) text_in(&(cli)->arena, __VA_ARGS__)
 
 /* The texts with `between` between them; as many as fit into a line for people. The same life. */
 const char *cli_join(struct cli *cli, const char *const *texts, size_t count, const char *between);
@@ -188,29 +145,18 @@ const char *cli_engine_name(const char *typed);
 /* Gives CLI_OK if an engine has this name; else lists the engines and gives the exit code. */
 int cli_check_engine(struct cli *cli, const char *name);
 
+/* The files of a node or a user (`kind`) in a directory of `synod cert`; they need not exist. */
+struct tls_files cli_cert_files(struct cli *cli, const char *dir, const char *kind,
+                                const char *name);
+
 /* Reads stdin to its end, at most `size_max` bytes. Errors: ERR_TOO_LARGE, ERR_IO. */
 MUST_USE int cli_read_stdin(size_t size_max, struct buf *ret_data);
 
-/* ---- cli_man.c ---- */
-
-void cli_man_commands(struct cli *cli, const char *exit_codes);
-void cli_man_settings(struct cli *cli);
-
 /* ---- cli_help.c ---- */
 
-void cli_help_overview(struct cli *cli);
-/* The commands that begin with this word; false if there are none. */
-bool cli_help_group(struct cli *cli, const char *word);
-void cli_help_command(struct cli *cli, const struct cli_command *command);
-extern const struct cli_command cli_help, cli_version, cli_completion;
-
-/* The command's own flags, then the common ones; NULL past the end. c NULL: all common ones. */
-const struct cli_flag *cli_flag_at(const struct cli_command *c, uint32_t i);
-/* That of them which takes a value and is written so: "--name", "--name=5", "-n", "-n5"; or NULL.
- */
-const struct cli_flag *cli_flag_of(const struct cli_command *c, const char *word);
-/* Whether such a word holds its value; else the next word is the value. */
-bool cli_flag_has_value(const char *word);
+/* Prints the help of a command, or else of the commands that begin with `word`, or if both are
+ * NULL, the overview. Returns false if there is nothing to print. */
+bool cli_print_help(struct cli *cli, const struct cli_command *command, const char *word);
 
 /* ---- cli_pages.c ---- */
 
@@ -276,11 +222,7 @@ bool cli_is_final(const struct client_result *result);
 /* Whether its text refuses the user: for no login, a wrong password or a missing permission. */
 bool cli_is_denied(const char *text);
 
-/* The text, with cli->aim added to each 'synod COMMAND' in it that talks to servers. So a pasted
- * command reaches this cluster and no other. It lives as long as the command. */
-const char *cli_aimed(struct cli *cli, const char *text);
-
-/* Prints that as a line. A node's words must not steer the terminal: control bytes become '?'. */
+/* Prints cli_aimed's text as a line, with '?' for control bytes, which could steer a terminal. */
 void cli_advise(struct cli *cli, const char *text);
 
 /* Sets cli->aim, for a command that has taken endpoints and certificates from files. */
@@ -297,32 +239,6 @@ int cli_fail_result(struct cli *cli, const struct client_result *result);
 /* KEY [RANGE_END] and the flags --prefix and --from-key to a range of keys. Gives an exit code. */
 int cli_make_range(struct cli *cli, const struct cli_args *args, bool prefix, bool from_key,
                    struct ProtobufCBinaryData *ret_key, struct ProtobufCBinaryData *ret_end);
-
-/* ---- cli_serve.c and serve_options.c ---- */
-
-/* Checks --first-revision; if it is given, it replaces *revision. Gives an exit code. */
-int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *revision);
-
-/* Restores the data directory of the member `node` of `c`, or (NULL) of a one-node store, and says
- * so. Where `node` or `dir` is NULL, it chooses as `serve` does. `initial` is NULL, or the members
- * for `synod etcd` (cli_etcd_restore.h). The rest is as for offline_restore. Gives an exit code. */
-int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const char *dir,
-                      const char *initial, const struct snapshot_file *file,
-                      uint64_t first_revision);
-
-/* Whether the data directory itself says which member of which cluster it is. */
-bool cli_has_member_file(const char *dir);
-
-/* Logs the notes of the input, and runs the node that etcd's flags describe. `c` is made from its
- * settings. Returns an exit code. */
-int cli_serve_etcd(struct cli *cli, struct config *c, const struct etcd_node *node,
-                   const struct etcd_input *in);
-
-/* ---- cli_etcd.c ---- */
-
-/* Runs cli_etcd, which has no function `run` because it reads its flags by etcd's rules. The
- * arguments end with NULL. Returns an exit code. */
-int cli_etcd_run(struct cli *cli, char *const *arguments);
 
 /* ---- cli_snapshot.c ---- */
 
@@ -345,10 +261,6 @@ int cli_snapshot_open_restored(struct cli *cli, struct snapshot_file *file);
 #define CLI_CERT_DIR "certs"
 #define CLI_CERT_NODE "node-"
 #define CLI_CERT_USER "user-"
-
-/* The files of a node or a user (`kind`) in a directory of `synod cert`; they need not exist. */
-struct tls_files cli_cert_files(struct cli *cli, const char *dir, const char *kind,
-                                const char *name);
 
 /* Makes what is missing there: the authority, the members, the user root. Gives an exit code. */
 int cli_cert_complete(struct cli *cli, const char *dir, const struct config *c);

@@ -99,20 +99,29 @@ struct getopt_tables {
     char letters[2 * CLI_FLAGS_MAX + 2];
 };
 
-static void make_tables(const struct cli_flag *flags, uint32_t count, struct getopt_tables *t)
+/* getopt_long abbreviates every flag that it knows, so it learns of a flag with FLAG_IN_FULL only
+ * if a word spells that flag out. */
+static void make_tables(const struct cli_flag *flags, uint32_t count, int argc, char *const *argv,
+                        struct getopt_tables *t)
 {
+    struct option *next = t->options;
     size_t n = 0;
     memset(t, 0, sizeof *t);
     t->letters[n++] = ':'; /* a missing argument is told apart */
     for (uint32_t i = 0; i < count; i++) {
-        t->options[i] = (struct option) {
-            .name = flags[i].name,
-            .has_arg = flags[i].kind == FLAG_SWITCH ? optional_argument : required_argument,
-            .val = LONG_BASE + (int) i,
-        };
+        const int has_arg =
+            FLAG_KIND(&flags[i]) == FLAG_SWITCH ? optional_argument : required_argument;
+        bool known = (flags[i].kind & FLAG_IN_FULL) == 0;
+        for (int k = 1; k < argc && !known; k++) {
+            known = strncmp(argv[k], "--", 2) == 0 &&
+                    strncmp(argv[k] + 2, flags[i].name, strlen(flags[i].name)) == 0;
+        }
+        if (known) {
+            *next++ = (struct option) {flags[i].name, has_arg, NULL, LONG_BASE + (int) i};
+        }
         if (flags[i].letter != 0) {
             t->letters[n++] = flags[i].letter;
-            if (flags[i].kind != FLAG_SWITCH) {
+            if (FLAG_KIND(&flags[i]) != FLAG_SWITCH) {
                 t->letters[n++] = ':';
             }
         }
@@ -220,8 +229,8 @@ static int set_value(const char *who, const struct cli_flag *flag, const char *t
 {
     char what[128];
     value->set = true;
-    value->text = flag->kind == FLAG_SWITCH ? NULL : text;
-    switch (flag->kind) {
+    value->text = FLAG_KIND(flag) == FLAG_SWITCH ? NULL : text;
+    switch (FLAG_KIND(flag)) {
     case FLAG_SWITCH:
         return text == NULL || parse_bool(bytes_str(text), &value->set) == OK
                    ? OK
@@ -232,7 +241,7 @@ static int set_value(const char *who, const struct cli_flag *flag, const char *t
         return set_choice(who, flag, text, value, error);
     default:
         (void) snprintf(what, sizeof what, "%s: --%s", who, flag->name); /* names are short */
-        return cli_parse_value(what, flag->kind, text, &value->number, error) == OK
+        return cli_parse_value(what, FLAG_KIND(flag), text, &value->number, error) == OK
                    ? OK
                    : TEXT_FAIL(error, ERR_INVALID, "; see '%s --help'", who);
     }
@@ -240,7 +249,7 @@ static int set_value(const char *who, const struct cli_flag *flag, const char *t
 
 static bool takes_path(const struct cli_flag *flag)
 {
-    return flag->kind == FLAG_TEXT &&
+    return FLAG_KIND(flag) == FLAG_TEXT &&
            (strcmp(flag->argument, "FILE") == 0 || strcmp(flag->argument, "DIR") == 0 ||
             strcmp(flag->argument, "PATH") == 0);
 }
@@ -291,10 +300,9 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
               char **argv, struct cli_args *ret_args, struct buf *error)
 {
     struct getopt_tables tables;
-    struct cli_args args = {0};
+    struct cli_args args = {.literal_count = count_literal(argc, argv)};
     ASSERT(flags_count <= CLI_FLAGS_MAX);
-    make_tables(flags, flags_count, &tables);
-    const uint32_t literal = count_literal(argc, argv);
+    make_tables(flags, flags_count, argc, argv, &tables);
     opterr = 0;
     optind = 0; /* glibc: forget an earlier parse */
     for (;;) {
@@ -318,7 +326,7 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
     }
     args.words = argv + optind;
     args.words_count = (uint32_t) (argc - optind);
-    for (uint32_t i = 0; i + literal < args.words_count && args.autocorrected == NULL; i++) {
+    for (uint32_t i = 0; i + args.literal_count < args.words_count && !args.autocorrected; i++) {
         args.autocorrected = find_autocorrected(flags, flags_count, args.words[i]);
     }
     *ret_args = args;
@@ -345,8 +353,8 @@ int cli_describe(const struct cli_flag *flags, uint32_t count, struct buf *out)
         const char *argument = f->argument == NULL ? "" : f->argument;
         const char letter[] = {'-', f->letter, ',', ' ', '\0'};
         int width = HELP_COLUMN - (int) strlen(f->name);
-        err = buf_printf(out, "  %s--%s %-*s %s\n", f->letter == 0 ? "    " : letter, f->name,
-                         width, argument, f->help);
+        err = buf_printf(out, "  %s--%s %-*s %s%s\n", f->letter == 0 ? "    " : letter, f->name,
+                         width, argument, f->help, f->kind & FLAG_REQUIRED ? " (required)" : "");
     }
     return err;
 }

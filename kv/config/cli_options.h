@@ -28,6 +28,13 @@ enum cli_flag_kind {
     FLAG_DELAY,    /* --warmup 0: as FLAG_DURATION, but it may be 0 */
 };
 
+/* A row may add these to its kind. */
+enum {
+    FLAG_REQUIRED = 0x40, /* The command fails unless this text flag is given. */
+    FLAG_IN_FULL = 0x80,  /* The flag has no abbreviations, because older flags own them. */
+};
+#define FLAG_KIND(flag) ((enum cli_flag_kind)((flag)->kind & ~(FLAG_REQUIRED | FLAG_IN_FULL)))
+
 /* The digits of a macro as a string, so that a help text and the code share one default:
  * "how many nodes (default " HELP_NUMBER(NODES_DEFAULT) ")". It does not work for an enumerator. */
 #define HELP_NUMBER(macro) HELP_QUOTE(macro)
@@ -38,7 +45,7 @@ struct cli_flag {
     char letter;                /* 0: none */
     uint8_t kind;               /* enum cli_flag_kind */
     const char *argument;       /* how the help calls it: "FILE" */
-    const char *help;           /* one line; a text flag that says " (required)" must be given */
+    const char *help;           /* one line */
     const char *const *choices; /* FLAG_CHOICE: NULL-terminated */
 };
 
@@ -59,6 +66,7 @@ struct cli_args {
     struct cli_value values[CLI_FLAGS_MAX]; /* by row of the table */
     char **words;                           /* what is no flag, in order; borrowed from argv */
     uint32_t words_count;
+    uint32_t literal_count;               /* how many of the words follow "--" */
     const struct cli_flag *autocorrected; /* a word before "--" resembles this flag; or NULL */
     size_t paths_size;
     char paths[CLI_PATHS_SIZE]; /* the paths in which ~ was replaced */

@@ -13,15 +13,16 @@
 #include "base/mem.h"
 #include "base/text/parse.h"
 #include "base/text/unicode.h"
+#include "kv/cli/terminal.h"
 #include "kv/disk/store.h"
 
-enum { ERROR_MAX = 8192, HELP_COLUMN = 23, COLUMNS = 79 };
+enum { ERROR_MAX = 8192, COLUMNS = 79 };
 
 #define TIME_MAX_US UINT64_C(1000000000000000)
 
 const char *const cmd_modes[] = {"safety", "liveness", NULL};
 
-static const struct cmd_flag help_flag[] = {{"help", 'h', .kind = FLAG_SWITCH}, {0}};
+static const struct cmd_flag help_flag[] = {{"help", 'h', .help = "show this help"}, {0}};
 
 int cmd_wrong(struct buf *error, const char *format, ...)
 {
@@ -138,8 +139,8 @@ int cmd_check_window(const struct cmd_args *args, struct buf *error)
 /* The numbers and times, which the parser of all programs leaves to us: it knows no limits. */
 static int parse_value(const struct cmd_flag *f, struct cli_value *v, struct buf *error)
 {
-    bool is_time = f->kind == FLAG_DURATION;
-    if (!v->set || (f->kind != FLAG_NUMBER && !is_time)) {
+    bool is_time = FLAG_KIND(f) == FLAG_DURATION;
+    if (!v->set || (FLAG_KIND(f) != FLAG_NUMBER && !is_time)) {
         return OK;
     }
     const struct duration_format microseconds = {1000000, 1, PARSE_NEAREST};
@@ -166,38 +167,39 @@ static int parse_value(const struct cmd_flag *f, struct cli_value *v, struct buf
     return OK;
 }
 
-static bool is_spelled_out(const char *flag, int argc, char **argv)
+void cmd_view_init(struct cmd_view *v, const struct cmd *c)
 {
-    for (int i = 1; i < argc; i++) {
-        if (strncmp(argv[i], "--", 2) == 0 && strncmp(argv[i] + 2, flag, strlen(flag)) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static int parse(const struct cmd *c, int argc, char **argv, struct cmd_args *args,
-                 struct buf *error)
-{
-    const struct cmd_flag *const tables[] = {help_flag, c->flags[0], c->flags[1], c->flags[2]};
-    struct cli_flag flags[CLI_FLAGS_MAX];
-    char who[64];
-    *args = (struct cmd_args){.command = c->name};
+    const struct cmd_flag *const tables[] = {c->flags[0], c->flags[1], c->flags[2], help_flag};
+    v->command = (struct cli_command) {
+        .group = "Commands",
+        .name = c->name,
+        CLI_WORDS(c->usage, 0, c->words_max, c->words == WORD_TEXT ? WORD_FILE : c->words),
+        .summary = c->about,
+        .description = c->description,
+        .notes = c->notes,
+        .more_help = c->list,
+        .flags = v->flags,
+    };
     for (uint32_t i = 0; i < ARRAY_SIZE(tables); i++) {
         for (const struct cmd_flag *f = tables[i]; f != NULL && f->name != NULL; f++) {
-            ASSERT(args->flags_count < CLI_FLAGS_MAX);
-            bool ours = f->kind == FLAG_NUMBER || f->kind == FLAG_DURATION;
-            flags[args->flags_count] =
-                (struct cli_flag){f->name,     f->letter, ours ? FLAG_TEXT : f->kind,
-                                  f->argument, NULL,      f->choices};
-            if (f->in_full && !is_spelled_out(f->name, argc, argv)) {
-                flags[args->flags_count].name = "="; /* No word can match this name. */
-            }
-            args->flags[args->flags_count++] = f;
+            ASSERT(v->command.flags_count < CLI_FLAGS_MAX);
+            const bool ours = FLAG_KIND(f) == FLAG_NUMBER || FLAG_KIND(f) == FLAG_DURATION;
+            const uint8_t kind = ours ? FLAG_TEXT | (f->kind & FLAG_IN_FULL) : f->kind;
+            v->rows[v->command.flags_count] = f;
+            v->flags[v->command.flags_count++] =
+                (struct cli_flag) {f->name, f->letter, kind, f->argument, f->help, f->choices};
         }
     }
+}
+
+static int parse(const struct cmd_view *v, int argc, char **argv, struct cmd_args *args,
+                 struct buf *error)
+{
+    const struct cli_command *c = &v->command;
+    char who[64];
+    *args = (struct cmd_args) {.command = c->name, .flags = v->rows, .flags_count = c->flags_count};
     (void) snprintf(who, sizeof who, "synod-sim %s", c->name);
-    int err = cli_parse(who, flags, args->flags_count, argc, argv, &args->cli, error);
+    int err = cli_parse(who, c->flags, c->flags_count, argc, argv, &args->cli, error);
     if (err != OK || cmd_given(args, "help")) {
         return err;
     }
@@ -218,49 +220,31 @@ static int parse(const struct cmd *c, int argc, char **argv, struct cmd_args *ar
     return err;
 }
 
-/* ---- Help ---- */
-
-/* "  -s, --seed SEED      what it does", in lines that fit a terminal. */
-static void print_flag(const struct cmd_flag *f)
+void cmd_print_take(struct buf *text, bool is_help)
 {
-    const char letter[] = {'-', f->letter, ',', ' ', '\0'};
-    int column = printf("  %s--%s %s", f->letter == 0 ? "" : letter, f->name,
-                        f->argument == NULL ? "" : f->argument);
-    for (const char *word = f->help; *word != '\0';) {
-        int size = (int) strcspn(word, " ");
-        if (column >= HELP_COLUMN && (word == f->help || column + 1 + size > COLUMNS)) {
-            (void) printf("\n");
-            column = 0;
-        }
-        column +=
-            printf("%*s%.*s", column < HELP_COLUMN ? HELP_COLUMN - column : 1, "", size, word);
-        word += size + (word[size] == ' ' ? 1 : 0);
+    if (is_help) {
+        struct buf wide = *text;
+        buf_init(text, wide.size_max);
+        terminal_fold(text, buf_bytes(&wide), COLUMNS);
+        buf_release(&wide);
     }
-    (void) printf("\n");
-}
-
-static void print_help(const struct cmd *c)
-{
-    (void) printf("Usage: synod-sim %s\n", c->usage);
-    for (uint32_t i = 0; i < ARRAY_SIZE(c->flags); i++) {
-        for (const struct cmd_flag *f = c->flags[i]; f != NULL && f->name != NULL; f++) {
-            print_flag(f);
-        }
-    }
-    (void) printf("\n%s", c->notes);
-    if (c->list != NULL) {
-        c->list();
-    }
+    (void) printf("%.*s", (int) text->size, text->size == 0 ? "" : (const char *) text->data);
+    buf_release(text);
 }
 
 int cmd_main(const struct cmd *command, int argc, char **argv)
 {
+    struct cmd_view view;
     struct cmd_args args;
     struct buf error;
     buf_init(&error, ERROR_MAX);
-    int result = parse(command, argc, argv, &args, &error);
+    cmd_view_init(&view, command);
+    int result = parse(&view, argc, argv, &args, &error);
     if (result == OK && cmd_given(&args, "help")) {
-        print_help(command);
+        struct buf help;
+        buf_init(&help, SIZE_MAX / 2);
+        cli_help_command(&(struct cli_program) {.name = "synod-sim"}, &view.command, &help);
+        cmd_print_take(&help, true);
     } else if (result == OK) {
         result = command->run(&args, &error);
     }

@@ -14,7 +14,7 @@
 
 #include "base/buf.h"
 #include "base/text/json.h"
-#include "kv/config/cli_options.h"
+#include "kv/cli/frame/command.h"
 #include "lab/scenario/scenario.h"
 #include "lab/scenario/swarm.h"
 
@@ -35,37 +35,47 @@ struct cmd_flag {
     const char *help;
     uint64_t least, most;       /* NUMBER, DURATION */
     const char *const *choices; /* CHOICE: NULL-terminated */
-    bool in_full; /* It cannot be abbreviated, because an older flag has those abbreviations. */
 };
 
 #define CMD_STORE                                                                                  \
     {"store", 0, FLAG_TEXT, "STORE", .help = "with --real: the log's store, segments or leveldb"}
 #define CMD_NUMBER(name, letter, least, most, text)                                                \
-    {                                                                                              \
-        name, letter, FLAG_NUMBER, "N", text, least, most, NULL, false                             \
-    }
+    {name, letter, FLAG_NUMBER, "N", text, least, most, NULL}
 
 struct cmd_args {
     const char *command; /* its name */
     struct cli_args cli;
-    const struct cmd_flag *flags[CLI_FLAGS_MAX]; /* of each value */
+    const struct cmd_flag *const *flags; /* of each value */
     uint32_t flags_count;
 };
 
 struct cmd {
     const char *name;
     const char *about; /* a line of the overview */
-    const char *usage; /* the help before the flags, and behind them */
+    const char *usage; /* the arguments that follow the name */
+    const char *description; /* the help before the flags, and after them */
     const char *notes;
-    void (*list)(void);              /* what only the program knows, at the end of the help; NULL */
+    void (*list)(struct buf *out);   /* what only the program knows, at the end of the help; NULL */
     const struct cmd_flag *flags[3]; /* tables; --help is added */
     uint32_t words_max;              /* arguments that are no flags */
+    enum cli_word words;             /* what they name; if it is not set, files */
     /* Returns an exit code, or a negative error with one line in `error`: CMD_USAGE then. */
     int (*run)(const struct cmd_args *args, struct buf *error);
 };
 
 extern const struct cmd cmd_run, cmd_sweep, cmd_shrink, cmd_check, cmd_show, cmd_explore, cmd_bench,
     cmd_compare, cmd_figures, cmd_play, cmd_frames, cmd_hunt, cmd_break, cmd_page, cmd_verify;
+
+/* A command in the form that the parser, help, manual page and completion read. */
+struct cmd_view {
+    struct cli_command command;
+    struct cli_flag flags[CLI_FLAGS_MAX];
+    const struct cmd_flag *rows[CLI_FLAGS_MAX]; /* the origin of each flag */
+};
+void cmd_view_init(struct cmd_view *v, const struct cmd *c);
+
+/* Writes the text to stdout and releases it. A help text is folded to fit a terminal. */
+void cmd_print_take(struct buf *text, bool is_help);
 
 /* Parses, then prints the help or runs. argv[0] is the name of the command. Returns an exit code.
  */

@@ -170,11 +170,11 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_bench = {
     .name = "bench",
     .about = "measure the speed of the simulator",
-    .usage = "bench [--engine ENGINE] [--nodes N] [--length T] [FLAG...]\n"
-             "\n"
-             "Measures how many virtual seconds the simulator runs per CPU second. The\n"
-             "cluster has the production defaults and serves 25 calls per second, first in a\n"
-             "steady state and then with a fault every 5 s.\n",
+    .usage = "[--engine ENGINE] [--nodes N] [--length T]",
+    .description =
+        "Measures how many virtual seconds the simulator runs per CPU second. The\n"
+        "cluster has the production defaults and serves 25 calls per second, first in a\n"
+        "steady state and then with a fault every 5 s.\n",
     .notes = "Exit codes: 0 measured; 1 a run was red; 2 usage error.\n",
     .flags = {flags},
     .run = run,

@@ -76,28 +76,28 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_check = {
     .name = "check",
     .about = "check a client history for linearizability",
-    .usage = "check [--time-limit SECONDS] FILE\n"
-             "\n"
-             "Checks whether a history of key-value operations is linearizable: whether they\n"
-             "can be ordered so that each takes effect between its call and its return. FILE\n"
-             "has one JSON object per line; \"-\" is standard input.\n"
-             "\n"
-             "  client     string or integer; a client needs a new name after an unknown\n"
-             "             outcome\n"
-             "  op         put, get, cas, del, append, or txn\n"
-             "  key        string\n"
-             "  value      what was written (string) or read by get (null: absent)\n"
-             "  expected   for cas: the expected value (null: the key must be absent)\n"
-             "  ok         cas swapped, get found, del existed, txn wrote: true or false\n"
-             "  call_ns, return_ns\n"
-             "             integers from one monotonic clock; equal times overlap\n"
-             "  result     ok, fail (certainly never applied) or unknown (may take effect at\n"
-             "             any time after the call, or never; return_ns may be left out)\n"
-             "  reads, writes\n"
-             "             for txn, instead of key and value: objects mapping keys to values\n"
-             "\n"
-             "A get of a list built by append returns its elements joined by commas. Other\n"
-             "fields are ignored.\n",
+    .usage = "[--time-limit SECONDS] FILE",
+    .description =
+        "Checks whether a history of key-value operations is linearizable: whether they\n"
+        "can be ordered so that each takes effect between its call and its return. FILE\n"
+        "has one JSON object per line; \"-\" is standard input.\n"
+        "\n"
+        "  client     string or integer; a client needs a new name after an unknown\n"
+        "             outcome\n"
+        "  op         put, get, cas, del, append, or txn\n"
+        "  key        string\n"
+        "  value      what was written (string) or read by get (null: absent)\n"
+        "  expected   for cas: the expected value (null: the key must be absent)\n"
+        "  ok         cas swapped, get found, del existed, txn wrote: true or false\n"
+        "  call_ns, return_ns\n"
+        "             integers from one monotonic clock; equal times overlap\n"
+        "  result     ok, fail (certainly never applied) or unknown (may take effect at\n"
+        "             any time after the call, or never; return_ns may be left out)\n"
+        "  reads, writes\n"
+        "             for txn, instead of key and value: objects mapping keys to values\n"
+        "\n"
+        "A get of a list built by append returns its elements joined by commas. Other\n"
+        "fields are ignored.\n",
     .notes = "Exit codes: 0 linearizable; 1 not linearizable (prints the key and the first\n"
              "return that no order explains); 2 usage error or malformed line; 3 gave up.\n",
     .flags = {flags},

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/text/text.h"
 #include "lab/cmd/bar.h"
 #include "lab/cmd/cmd.h"
 #include "lab/compare/compare.h"
@@ -295,12 +296,12 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_compare = {
     .name = "compare",
     .about = "run fault scripts on every engine and compare the results",
-    .usage = "compare [--real] [SCRIPT...] [FLAG...]\n"
-             "\n"
-             "Runs fault scripts on every engine with the same seeds, clients, log and disks,\n"
-             "and checks each run. Prints which engine wins and by how much, then the effect\n"
-             "on clients and the cost. Also writes the results as HTML, JSON and CSV. SCRIPT\n"
-             "is a file or a name from --list; by default, all built-in scripts are run.\n",
+    .usage = "[--real] [SCRIPT...]",
+    .description =
+        "Runs fault scripts on every engine with the same seeds, clients, log and disks,\n"
+        "and checks each run. Prints which engine wins and by how much, then the effect\n"
+        "on clients and the cost. Also writes the results as HTML, JSON and CSV. SCRIPT\n"
+        "is a file or a name from --list; by default, all built-in scripts are run.\n",
     .notes = "  synod-sim compare isolate-leader --trials 200\n"
              "  synod-sim compare --real crash-leader isolate-leader\n"
              "\n"
@@ -309,6 +310,7 @@ const struct cmd cmd_compare = {
              "interrupted.\n",
     .flags = {compare_flags, both_flags},
     .words_max = UINT32_MAX,
+    .words = WORD_SCRIPT,
     .run = run_compare,
 };
 
@@ -437,23 +439,23 @@ static int run_figures(const struct cmd_args *args, struct buf *error)
     return result;
 }
 
-static void list_figures(void)
+static void list_figures(struct buf *out)
 {
-    (void) printf("\n");
+    text_add(out, "\n");
     for (uint32_t i = 0; figure_at(i) != NULL; i++) {
-        (void) printf("  %-15s %s\n", figure_at(i)->name, figure_at(i)->title);
+        text_add(out, "  %-15s %s\n", figure_at(i)->name, figure_at(i)->title);
     }
 }
 
 const struct cmd cmd_figures = {
     .name = "figures",
     .about = "reproduce published experiments and compare the values",
-    .usage = "figures [NAME...] [FLAG...]\n"
-             "\n"
-             "Repeats published experiments on these engines and prints each published value\n"
-             "next to ours, with the range that passes. Also writes the results as JSON and\n"
-             "as a page with plots. Figures whose names are words are our own experiments.\n"
-             "Without a NAME, all are run; the names are listed below.\n",
+    .usage = "[NAME...]",
+    .description =
+        "Repeats published experiments on these engines and prints each published value\n"
+        "next to ours, with the range that passes. Also writes the results as JSON and\n"
+        "as a page with plots. Figures whose names are words are our own experiments.\n"
+        "Without a NAME, all are run; the names are listed below.\n",
     .notes = "Exit codes: 0 all checks pass; 1 a check fails; 2 usage error or unwritable\n"
              "output; 130 interrupted.\n",
     .list = list_figures,

@@ -23,8 +23,8 @@ static const struct cmd_flag flags[] = {
      .help = "allow one reconfiguration at any moment: to raft, multipaxos, paxos or all in turn; "
              "renew keeps the engine"},
     CMD_NUMBER("callers", 0, 1, EXPLORE_BUDGET_MAX,
-               "competing proposals of that change, from any nodes: 1 to 15 ("
-               HELP_NUMBER(EXPLORE_DEFAULT_CALLERS) ")"),
+               "competing proposals of that change, from any nodes: 1 to 15 (" HELP_NUMBER(
+                   EXPLORE_DEFAULT_CALLERS) ")"),
     CMD_NUMBER("remove", 0, 1, EXPLORE_NODES_MAX, "that change removes node N; node 1 leads first"),
     CMD_NUMBER("standbys", 0, 0, EXPLORE_NODES_MAX - 1,
                "the last N nodes start as observers; that change promotes those that are eligible "
@@ -37,15 +37,15 @@ static const struct cmd_flag flags[] = {
     CMD_NUMBER("nodes", 'n', 1, EXPLORE_NODES_MAX,
                "1 to 5 nodes (" HELP_NUMBER(EXPLORE_DEFAULT_NODES) ")"),
     CMD_NUMBER("commands", 0, 0, EXPLORE_COMMANDS_MAX,
-               "total proposals, at any node that accepts them: 0 to 4 ("
-               HELP_NUMBER(EXPLORE_DEFAULT_COMMANDS) ")"),
+               "total proposals, at any node that accepts them: 0 to 4 (" HELP_NUMBER(
+                   EXPLORE_DEFAULT_COMMANDS) ")"),
     CMD_NUMBER("proposers", 0, 1, EXPLORE_NODES_MAX,
                "only nodes 1 to N get commands and changes (all); searches deeper"),
     CMD_NUMBER("reads", 0, 0, EXPLORE_READS_MAX,
                "total linearizable reads, at any node: 0 to 2 (0)"),
     CMD_NUMBER("timeouts", 0, 0, EXPLORE_BUDGET_MAX,
-               "total timeouts, across all nodes: 0 to 15 ("
-               HELP_NUMBER(EXPLORE_DEFAULT_TIMEOUTS) ")"),
+               "total timeouts, across all nodes: 0 to 15 (" HELP_NUMBER(
+                   EXPLORE_DEFAULT_TIMEOUTS) ")"),
     CMD_NUMBER("crashes", 0, 0, EXPLORE_BUDGET_MAX,
                "power losses with restart: 0 to 15 (" HELP_NUMBER(EXPLORE_DEFAULT_CRASHES) ")"),
     CMD_NUMBER("duplicates", 0, 0, EXPLORE_BUDGET_MAX, "duplicated messages: 0 to 15 (0)"),
@@ -57,11 +57,11 @@ static const struct cmd_flag flags[] = {
     {"small-messages", .help = "at most one entry in each message"},
     CMD_NUMBER("depth", 0, 0, UINT32_MAX, "at most N steps (0: until the budgets are used up)"),
     CMD_NUMBER("states-max", 0, 1, UINT32_MAX,
-               "at most N states ("
-               HELP_NUMBER(EXPLORE_DEFAULT_STATES_MAX) "); each takes about 100 bytes"),
+               "at most N states (" HELP_NUMBER(
+                   EXPLORE_DEFAULT_STATES_MAX) "); each takes about 100 bytes"),
     CMD_NUMBER("observe", 0, 0, UINT32_MAX,
-               "rerun N of the paths under the simulator's invariant checker ("
-               HELP_NUMBER(EXPLORE_DEFAULT_OBSERVE) ")"),
+               "rerun N of the paths under the simulator's invariant checker (" HELP_NUMBER(
+                   EXPLORE_DEFAULT_OBSERVE) ")"),
     CMD_NUMBER("seconds", 0, 0, 1u << 30, "at most N seconds per engine"),
     {"unreduced", .help = "also visit redundant states, to check the state-space reductions"},
     {"histories",
@@ -70,11 +70,11 @@ static const struct cmd_flag flags[] = {
     {"replay", 0, FLAG_TEXT, "PATH",
      .help = "show the steps and states of a path that a violation printed"},
     {"random", .help = "try many random runs instead; also works with your own engine"},
-    {"seed", 0, FLAG_NUMBER, "N", "with --random: the seed of the first run (1)", 0, INT64_MAX,
-     .in_full = true},
+    {"seed", 0, FLAG_NUMBER | FLAG_IN_FULL, "N", "with --random: the seed of the first run (1)",
+     .most = INT64_MAX},
     CMD_NUMBER("runs", 0, 1, INT64_MAX,
-               "with --random: at most N runs per engine (as many as fit into "
-               HELP_NUMBER(RANDOM_DEFAULT_SECONDS) " seconds)"),
+               "with --random: at most N runs per engine (as many as fit into " HELP_NUMBER(
+                   RANDOM_DEFAULT_SECONDS) " seconds)"),
     {0},
 };
 
@@ -288,18 +288,16 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_explore = {
     .name = "explore",
     .about = "model-check every order of events in a very small cluster",
-    .usage = "explore [--engine ENGINE|all] [FLAG...]\n"
-             "       synod-sim explore --replay PATH\n"
-             "       synod-sim explore --random [--engine ENGINE] [--seconds N] [--seed N]\n"
-             "\n"
-             "Model-checks a small cluster of real engines. Within the budgets, it tries\n"
-             "every order of deliveries, losses, disk completions, timeouts, proposals and\n"
-             "crashes, and checks the properties in each state. The search is breadth-first,\n"
-             "so the first violation has a shortest path.\n"
-             "\n"
-             "With --random, it tries hundreds of long runs a second instead, with held\n"
-             "links and disks, crashes, reconfigurations and snapshots. It stops at the first\n"
-             "violation, and prints that run's steps and seed.\n",
+    .usage = "[--engine ENGINE|all] [--random | --replay PATH]",
+    .description =
+        "Model-checks a small cluster of real engines. Within the budgets, it tries\n"
+        "every order of deliveries, losses, disk completions, timeouts, proposals and\n"
+        "crashes, and checks the properties in each state. The search is breadth-first,\n"
+        "so the first violation has a shortest path.\n"
+        "\n"
+        "With --random, it tries hundreds of long runs a second instead, with held\n"
+        "links and disks, crashes, reconfigurations and snapshots. It stops at the first\n"
+        "violation, and prints that run's steps and seed.\n",
     .notes = "Exit codes: 0 no violation; 1 a violation; 2 usage error; 130 interrupted.\n",
     .flags = {flags},
     .run = run,

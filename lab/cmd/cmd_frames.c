@@ -54,11 +54,11 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_frames = {
     .name = "frames",
     .about = "run a playground script and print it as JSON or text",
-    .usage = "frames FILE.play [--text [--all]]\n"
-             "\n"
-             "Runs a playground script without a browser. After each line that follows the\n"
-             "setup, it prints what the page would draw as one line of JSON. Both formats are\n"
-             "described in lab/play/play.h.\n",
+    .usage = "FILE.play [--text [--all]]",
+    .description =
+        "Runs a playground script without a browser. After each line that follows the\n"
+        "setup, it prints what the page would draw as one line of JSON. Both formats are\n"
+        "described in lab/play/play.h.\n",
     .notes = "Exit codes: 0 no rule was broken; 1 one was; 2 usage error or invalid line.\n",
     .flags = {flags},
     .words_max = 1,

@@ -65,12 +65,12 @@ static int run_hunt(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_hunt = {
     .name = "hunt",
     .about = "search for a short playground script that loses a write",
-    .usage = "hunt [--engine NAME] [--runs N] [--seed N]\n"
-             "\n"
-             "Tries playground scripts, and extends those that break a rule until a client\n"
-             "can see the effect. Prints the shortest script that does the worst harm found.\n"
-             "Use it on an engine that you have changed or written. synod-sim frames\n"
-             "describes the script in words, and synod-sim play shows it.\n",
+    .usage = "[--engine NAME] [--runs N] [--seed N]",
+    .description =
+        "Tries playground scripts, and extends those that break a rule until a client\n"
+        "can see the effect. Prints the shortest script that does the worst harm found.\n"
+        "Use it on an engine that you have changed or written. synod-sim frames\n"
+        "describes the script in words, and synod-sim play shows it.\n",
     .notes = "Exit codes: 0 no rule was broken; 1 one was; 2 usage error.\n",
     .flags = {hunt_flags},
     .run = run_hunt,
@@ -114,16 +114,16 @@ static int run_break(const struct cmd_args *args, struct buf *error)
 
 const struct cmd cmd_break = {
     .name = "break",
-    .about = "break one rule of an engine, and see a short run that loses a write",
-    .usage = "break [RULE] [-o FILE]\n"
-             "\n"
-             "Builds the engines with one rule broken, and searches for the shortest run that\n"
-             "loses an acknowledged write or, failing that, does the worst harm. It describes\n"
-             "the run, repeats it on the unmodified engine, and writes a playground page that\n"
-             "opens with it. If the search finds nothing, the page is a replay of a simulator\n"
-             "run. Without RULE, it lists the rules. It needs the source and a compiler.\n"
-             "\n"
-             "  synod-sim break vote-before-sync\n",
+    .about = "break one rule of an engine, and see a run that loses a write",
+    .usage = "[RULE] [-o FILE]",
+    .description =
+        "Builds the engines with one rule broken, and searches for the shortest run that\n"
+        "loses an acknowledged write or, failing that, does the worst harm. It describes\n"
+        "the run, repeats it on the unmodified engine, and writes a playground page that\n"
+        "opens with it. If the search finds nothing, the page is a replay of a simulator\n"
+        "run. Without RULE, it lists the rules. It needs the source and a compiler.\n"
+        "\n"
+        "  synod-sim break vote-before-sync\n",
     .notes = "Exit codes: 0 the page was written; 1 no run shows the broken rule; 2 usage\n"
              "error or build failure.\n",
     .flags = {break_flags},

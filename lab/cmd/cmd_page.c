@@ -174,11 +174,10 @@ out:
 const struct cmd cmd_page = {
     .name = "page",
     .about = "turn a saved JSON result into a page",
-    .usage = "page FILE.json --html FILE\n"
-             "\n"
-             "Writes the HTML page for the JSON output of compare, figures, show, bench or\n"
-             "scripts/bench. Nothing is run again: a page consists of its JSON and the\n"
-             "scripts that draw it.\n",
+    .usage = "FILE.json --html FILE",
+    .description = "Writes the HTML page for the JSON output of compare, figures, show, bench or\n"
+                   "scripts/bench. Nothing is run again: a page consists of its JSON and the\n"
+                   "scripts that draw it.\n",
     .notes = "  synod-sim page build/compare.json --html compare.html\n"
              "\n"
              "Exit codes: 0 written; 2 usage error, bad input or unwritable output.\n",

@@ -200,17 +200,17 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_play = {
     .name = "play",
     .about = "write the playground, or a replay of a run, as a page",
-    .usage = "play [FILE.play | SEED | FAULT-SCRIPT] [FLAG...]\n"
-             "\n"
-             "Writes a single page that works offline.\n"
-             "\n"
-             "Without arguments, it writes the playground: the engines run in the page, and\n"
-             "you inject faults by clicking. With FILE.play, the page opens at the end of\n"
-             "that script.\n"
-             "\n"
-             "With a seed or a fault script, it writes a replay of the simulator's run, in\n"
-             "which you can step forward and back through the state of every node. The replay\n"
-             "of a red run ends at the violation and opens shortly before it.\n",
+    .usage = "[FILE.play | SEED | FAULT-SCRIPT]",
+    .description =
+        "Writes a single page that works offline.\n"
+        "\n"
+        "Without arguments, it writes the playground: the engines run in the page, and\n"
+        "you inject faults by clicking. With FILE.play, the page opens at the end of\n"
+        "that script.\n"
+        "\n"
+        "With a seed or a fault script, it writes a replay of the simulator's run, in\n"
+        "which you can step forward and back through the state of every node. The replay\n"
+        "of a red run ends at the violation and opens shortly before it.\n",
     .notes = "  synod-sim play raft:42\n"
              "  synod-sim play crash-leader                    three engines side by side\n"
              "  synod-sim play control-stale-reads -e raft     a red run\n"
@@ -220,5 +220,6 @@ const struct cmd cmd_play = {
              "input.\n",
     .flags = {flags, film_flags, cmd_swarm_flags},
     .words_max = 1,
+    .words = WORD_SCRIPT,
     .run = run,
 };

@@ -234,11 +234,11 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_run = {
     .name = "run",
     .about = "run one seed or scenario, check it, and report the result",
-    .usage = "run SEED | SCRIPT | --engine ENGINE --seed N | --scenario FILE\n"
-             "\n"
-             "Runs and checks one scenario, generated from a seed or read from a file. A\n"
-             "scenario for any engine runs on each of them, unless you give --engine. A red\n"
-             "run prints the violated property, the time, and the command that reproduces it.\n",
+    .usage = "SEED | SCRIPT | --engine ENGINE --seed N | --scenario FILE",
+    .description =
+        "Runs and checks one scenario, generated from a seed or read from a file. A\n"
+        "scenario for any engine runs on each of them, unless you give --engine. A red\n"
+        "run prints the violated property, the time, and the command that reproduces it.\n",
     .notes = "  synod-sim run raft:42\n"
              "  synod-sim run crash-leader --engine raft --real\n"
              "  synod-sim run --engine paxos --seed 7 --mode liveness --trace run.jsonl\n"
@@ -253,5 +253,6 @@ const struct cmd cmd_run = {
              "Exit codes: 0 green; 1 red; 2 usage error, bad input or setup, or a void run.\n",
     .flags = {cmd_target_flags, cmd_swarm_flags, flags},
     .words_max = 1,
+    .words = WORD_SCRIPT,
     .run = run,
 };

@@ -142,12 +142,12 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_show = {
     .name = "show",
     .about = "draw a run: who sent what when, as text or HTML",
-    .usage = "show SEED | --scenario FILE [FLAG...]\n"
-             "\n"
-             "Runs a scenario and draws a space-time diagram with a lane for each node,\n"
-             "showing messages, faults, leaders, commits and writes. Without --from and --to,\n"
-             "it shows the events before the violation; for a green seed, the first election\n"
-             "and writes; and for a green script, a leader change after a fault.\n",
+    .usage = "SEED | --scenario FILE",
+    .description =
+        "Runs a scenario and draws a space-time diagram with a lane for each node,\n"
+        "showing messages, faults, leaders, commits and writes. Without --from and --to,\n"
+        "it shows the events before the violation; for a green seed, the first election\n"
+        "and writes; and for a green script, a leader change after a fault.\n",
     .notes = "  Start with one election and one put:\n"
              "  synod-sim show --scenario docs/learn/one-put.fault -e raft --to 0.6s\n"
              "  synod-sim show raft:42\n"
@@ -158,5 +158,6 @@ const struct cmd cmd_show = {
              "input.\n",
     .flags = {cmd_target_flags, cmd_swarm_flags, flags},
     .words_max = 1,
+    .words = WORD_SCRIPT,
     .run = run,
 };

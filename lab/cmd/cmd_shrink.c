@@ -196,17 +196,18 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_shrink = {
     .name = "shrink",
     .about = "minimize a red run to the shortest scenario that still fails",
-    .usage = "shrink SEED | --scenario FILE [-o FILE] [--tries N]\n"
-             "\n"
-             "Minimizes a red run: removes as much as it can while the run still violates the\n"
-             "same property, and prints the result as a scenario file. Each try runs in its\n"
-             "own process, so crashes can be minimized too. Ctrl-C stops it and keeps the\n"
-             "smallest scenario so far.\n",
+    .usage = "SEED | --scenario FILE [-o FILE] [--tries N]",
+    .description =
+        "Minimizes a red run: removes as much as it can while the run still violates the\n"
+        "same property, and prints the result as a scenario file. Each try runs in its\n"
+        "own process, so crashes can be minimized too. Ctrl-C stops it and keeps the\n"
+        "smallest scenario so far.\n",
     .notes = "  synod-sim shrink raft:42 -o lab/faults/what-it-shows.fault\n"
              "\n"
              "Exit codes: 0 a red scenario was written; 2 usage error, bad input, or the run\n"
              "is green.\n",
     .flags = {cmd_target_flags, cmd_swarm_flags, flags},
     .words_max = 1,
+    .words = WORD_SCRIPT,
     .run = run,
 };

@@ -153,14 +153,13 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_sweep = {
     .name = "sweep",
     .about = "run many seeds on all cores; report failures and coverage",
-    .usage = "sweep [--engine ENGINE[,ENGINE]|all] [--seeds N]\n"
-             "                       [--seconds N] [FLAG...]\n"
-             "\n"
-             "Runs many seeds in parallel, each in its own process; a crash counts as red. At\n"
-             "the end, it prints statistics and lists the red runs.\n"
-             "\n"
-             "A large sweep also fails if something never happened in any run: a rarely taken\n"
-             "path, a disk fault that no write ever hit, or clients that never got an answer.\n",
+    .usage = "[--engine ENGINE[,ENGINE]|all] [--seeds N] [--seconds N]",
+    .description =
+        "Runs many seeds in parallel, each in its own process; a crash counts as red. At\n"
+        "the end, it prints statistics and lists the red runs.\n"
+        "\n"
+        "A large sweep also fails if something never happened in any run: a rarely taken\n"
+        "path, a disk fault that no write ever hit, or clients that never got an answer.\n",
     .notes = "  synod-sim sweep                                    300 seeds of each engine\n"
              "  synod-sim sweep --seconds 3600 --resume sweep.txt  an hour more each time\n"
              "  synod-sim sweep --engine raft --from 1000 --seeds 50 --nodes 5\n"

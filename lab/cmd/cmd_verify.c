@@ -247,14 +247,14 @@ static int run(const struct cmd_args *args, struct buf *error)
 const struct cmd cmd_verify = {
     .name = "verify",
     .about = "check a running cluster of Synod or etcd while you break it",
-    .usage = "verify --endpoints LIST [--duration T] [FLAG...]\n"
-             "\n"
-             "Reads and writes a running store with etcd's API, and prints a line each\n"
-             "second. At the end it says whether the answers were linearizable and whether an\n"
-             "acknowledged write was lost, and writes a page with the timeline.\n"
-             "\n"
-             "It injects no faults. It touches only a fresh prefix, never compacts, stops\n"
-             "well below the store's quota, and removes its keys.\n",
+    .usage = "--endpoints LIST [--duration T]",
+    .description =
+        "Reads and writes a running store with etcd's API, and prints a line each\n"
+        "second. At the end it says whether the answers were linearizable and whether an\n"
+        "acknowledged write was lost, and writes a page with the timeline.\n"
+        "\n"
+        "It injects no faults. It touches only a fresh prefix, never compacts, stops\n"
+        "well below the store's quota, and removes its keys.\n",
     .notes = "  synod-sim verify --endpoints 127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379\n"
              "\n"
              "Exit codes, also after Ctrl-C: 0 green; 1 red; 2 usage error, unwritable output\n"

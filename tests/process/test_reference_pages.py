@@ -57,7 +57,7 @@ def test_the_page_has_every_command_of_synod():
 
 
 def test_the_page_has_every_command_of_the_simulator():
-    commands = COMMAND.findall(help_of("synod-sim", "--help").split("  --help")[0])
+    commands = COMMAND.findall(help_of("synod-sim", "--help").split("First steps:")[0])
     details = (section(f"synod-sim {name}", help_of("synod-sim", name, "--help")) for name, _ in commands)
     check_page("docs/reference/simulator-commands.md", index("Commands", "synod-sim", commands) + "".join(details))
 

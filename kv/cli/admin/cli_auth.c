@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/cli_range.h"
+#include "kv/cli/commands.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -158,7 +159,7 @@ static int run_role_add(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_role_add = {
     OF_USERS,
     .name = "role add",
-    .arguments = "ROLE",
+    CLI_WORDS("ROLE", 1, 1, WORD_TEXT),
     .summary = "create a role without permissions",
     .examples = "  synod role add app\n",
     .run = run_role_add,
@@ -174,7 +175,7 @@ static int run_role_delete(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_role_delete = {
     OF_USERS,
     .name = "role delete",
-    .arguments = "ROLE",
+    CLI_WORDS("ROLE", 1, 1, WORD_TEXT),
     .summary = "delete a role and revoke it from its users",
     .examples = "  synod role delete app\n",
     .run = run_role_delete,
@@ -239,7 +240,7 @@ static int run_role_get(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_role_get = {
     OF_USERS,
     .name = "role get",
-    .arguments = "ROLE",
+    CLI_WORDS("ROLE", 1, 1, WORD_TEXT),
     .summary = "print which keys a role may read and write",
     .examples = "  synod role get app\n",
     .run = run_role_get,
@@ -309,7 +310,8 @@ const struct cli_command cli_role_grant_permission = {
     OF_USERS,
     CLI_FLAGS(range_flags),
     .name = "role grant-permission",
-    .arguments = "ROLE read|write|readwrite KEY [RANGE_END]",
+    .refuses_odd_dash = true,
+    CLI_WORDS("ROLE read|write|readwrite KEY [RANGE_END]", 3, 4, WORD_TEXT),
     .summary = "let a role read or write a key or a range",
     .description =
         "Replaces the role's permission for exactly this range. A lock or an election NAME\n"
@@ -339,7 +341,7 @@ const struct cli_command cli_role_revoke_permission = {
     OF_USERS,
     CLI_FLAGS(range_flags),
     .name = "role revoke-permission",
-    .arguments = "ROLE KEY [RANGE_END]",
+    CLI_WORDS("ROLE KEY [RANGE_END]", 2, 3, WORD_TEXT),
     .summary = "revoke a permission from a role",
     .description = "Name the key or the range exactly as it was granted.\n",
     .examples = "  synod role revoke-permission app app/ --prefix\n",
@@ -390,7 +392,7 @@ const struct cli_command cli_user_add = {
     OF_USERS,
     CLI_FLAGS(add_flags),
     .name = "user add",
-    .arguments = "NAME[:PASSWORD]",
+    CLI_WORDS("NAME[:PASSWORD]", 1, 1, WORD_TEXT),
     .summary = "create a user without roles",
     .description = NEW_PASSWORD,
     .examples = "  synod user add ada\n  synod user add ada <password.txt\n",
@@ -410,7 +412,7 @@ static int run_passwd(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_user_passwd = {
     OF_USERS,
     .name = "user passwd",
-    .arguments = "NAME[:PASSWORD]",
+    CLI_WORDS("NAME[:PASSWORD]", 1, 1, WORD_TEXT),
     .summary = "change the password of a user",
     .description = NEW_PASSWORD,
     .examples = "  synod user passwd ada --user root\n",
@@ -427,7 +429,7 @@ static int run_user_delete(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_user_delete = {
     OF_USERS,
     .name = "user delete",
-    .arguments = "NAME",
+    CLI_WORDS("NAME", 1, 1, WORD_TEXT),
     .summary = "delete a user",
     .description = "The keys that the user wrote are kept.\n",
     .examples = "  synod user delete ada\n",
@@ -472,7 +474,7 @@ const struct cli_command cli_user_get = {
     OF_USERS,
     CLI_FLAGS(get_flags),
     .name = "user get",
-    .arguments = "NAME",
+    CLI_WORDS("NAME", 1, 1, WORD_TEXT),
     .summary = "print the roles of a user",
     .description = "Every user may look up their own roles.\n",
     .examples = "  synod user get ada --detail --user ada\n",
@@ -499,7 +501,7 @@ static int run_grant_role(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_user_grant_role = {
     OF_USERS,
     .name = "user grant-role",
-    .arguments = "NAME ROLE",
+    CLI_WORDS("NAME ROLE", 2, 2, WORD_TEXT),
     .summary = "grant a role to a user",
     .description = "A user has the permissions of all their roles.\n",
     .examples = "  synod user grant-role ada app\n",
@@ -518,7 +520,7 @@ static int run_revoke_role(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_user_revoke_role = {
     OF_USERS,
     .name = "user revoke-role",
-    .arguments = "NAME ROLE",
+    CLI_WORDS("NAME ROLE", 2, 2, WORD_TEXT),
     .summary = "revoke a role from a user",
     .examples = "  synod user revoke-role ada app\n",
     .run = run_revoke_role,

@@ -48,14 +48,6 @@ static const char *path_of(struct cli *cli, const char *dir, const char *kind, c
     return cli_format(cli, "%s/%s%s%s", dir, kind, name, suffix);
 }
 
-struct tls_files cli_cert_files(struct cli *cli, const char *dir, const char *kind,
-                                const char *name)
-{
-    return (struct tls_files){.cert = path_of(cli, dir, kind, name, ".crt"),
-                              .key = path_of(cli, dir, kind, name, ".key"),
-                              .ca = path_of(cli, dir, "", "ca", ".crt")};
-}
-
 static int tell(const struct issuer *is, int err, const struct tls_order *o,
                 const struct tls_date *end)
 {

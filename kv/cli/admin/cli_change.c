@@ -127,7 +127,7 @@ static int run_engine(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_engine = {
     .group = "Nodes and clusters",
     .name = "cluster engine",
-    .arguments = "[raft|multipaxos|paxos]",
+    CLI_WORDS("[raft|multipaxos|paxos]", 0, 1, WORD_ENGINE),
     .summary = "show the engine, or switch a running cluster to another one",
     .description =
         "The cluster moves to its next configuration, which uses this engine. Requests pause\n"
@@ -214,7 +214,7 @@ static int run_format(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_format = {
     .group = "Nodes and clusters",
     .name = "cluster format",
-    .arguments = "[NUMBER]",
+    CLI_WORDS("[NUMBER]", 0, 1, WORD_TEXT),
     .summary = "show the cluster's format, or raise it to finish an upgrade",
     .description =
         "The format covers everything that nodes write to disk and send to each other. A newer\n"

@@ -194,6 +194,7 @@ static const struct cli_flag defrag_flags[] = {
 const struct cli_command cli_defrag = {
     .group = "Nodes and clusters",
     .name = "defrag",
+    .no_failover = true,
     .summary = "return the space of compacted revisions to the file system",
     .description =
         "Each node in --endpoints rewrites its state database in turn, and keeps serving\n"

@@ -279,7 +279,7 @@ static int run_add(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_member_add = {
     .group = "Members",
     .name = "member add",
-    .arguments = "--peer HOST:PORT --client HOST:PORT",
+    CLI_WORDS("--peer HOST:PORT --client HOST:PORT", 0, 0, WORD_TEXT),
     .summary = "invite a new node, and print the command that starts it",
     .description =
         "The new node starts as an observer: it serves clients but does not count toward the\n"
@@ -301,7 +301,8 @@ static int run_remove(struct cli *cli, const struct cli_args *args)
 }
 
 /* What the commands share that name a member. */
-#define OF_A_MEMBER .group = "Members", .arguments = "ID|NAME", .flags = flags, .client = true
+#define OF_A_MEMBER                                                                                \
+    .group = "Members", CLI_WORDS("ID|NAME", 1, 1, WORD_MEMBER), .flags = flags, .client = true
 
 const struct cli_command cli_member_remove = {
     OF_A_MEMBER,

@@ -263,7 +263,7 @@ static int run_list(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_archive_list = {
     .group = "Backups",
     .name = "archive list",
-    .arguments = "DIR",
+    CLI_WORDS("DIR", 1, 1, WORD_DIR),
     .summary = "verify an archive, and show what it can restore",
     .description =
         "Verifies the checksums of every file, and needs no cluster. An archiver may be running.\n"
@@ -326,7 +326,7 @@ static int run_check(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_archive_check = {
     .group = "Backups",
     .name = "archive check",
-    .arguments = "DIR",
+    CLI_WORDS("DIR", 1, 1, WORD_DIR),
     .summary = "prove that an archive restores its newest state",
     .description =
         "Replays the log after the newest base, and compares the state hashes. The archiver runs\n"

@@ -7,8 +7,6 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/offline/archive/past.h"
 
-extern const struct cli_command cli_archive_run, cli_archive_list, cli_archive_check, cli_revert;
-
 #define CLI_ARCHIVE_ID_FLAG                                                                        \
     {"archive-id", 0, FLAG_NUMBER, "ID", "which archive to read, if the directory holds several",  \
      NULL}

@@ -235,7 +235,7 @@ static int run_archiver(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_archive_run = {
     .group = "Backups",
     .name = "archive run",
-    .arguments = "DIR",
+    CLI_WORDS("DIR", 1, 1, WORD_DIR),
     .summary = "archive every change continuously, for point-in-time recovery",
     .description =
         "Follows the cluster until SIGTERM, and stores base snapshots and all committed changes\n"

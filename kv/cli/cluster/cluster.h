@@ -33,9 +33,15 @@
 struct api_process;
 struct fault_list;
 
-extern const struct cli_command cli_cluster_restart, cli_cluster_logs, cli_cluster_partition;
-extern const struct cli_command cli_cluster_isolate, cli_cluster_cut, cli_cluster_slow;
-extern const struct cli_command cli_cluster_pause, cli_cluster_heal;
+enum { CLUSTER_TEXT_MAX = 2 * 1024 * 1024 }; /* more than a configuration may have */
+
+/* The bits of cli_command.local. */
+enum {
+    LOCAL_HARMLESS = 1, /* The command only reads or heals. */
+    LOCAL_CHANGES = 2,  /* The command starts, stops or breaks nodes. */
+    LOCAL_STARTS = 4,   /* It needs data that this release can open. */
+    LOCAL_WARNS = 8,    /* If $SYNOD_ENDPOINTS names another cluster, it warns and goes on. */
+};
 
 struct cluster {
     struct cli *cli;
@@ -55,6 +61,12 @@ const char *cluster_default_dir(const struct cli *cli);
  * c->config in any case. Gives an enum cli_exit. */
 int cluster_open(struct cluster *c, const struct cli_value *dir);
 
+/* Reads DIR/cluster.yaml, if there is one. Returns an exit code. */
+int cluster_load(struct cluster *c);
+
+/* Refuses the data of 0.1.0 before anything in DIR changes, so that 0.1.0 can still start it. */
+int cluster_check_release(const struct cluster *c);
+
 /* Returns " --dir DIR" for a shell, or "" if a command finds this cluster without it. */
 const char *cluster_dir_flag(const struct cluster *c);
 
@@ -65,8 +77,10 @@ const char *cluster_path(const struct cluster *c, const char *name, const char *
  * how many there are. */
 uint32_t cluster_directories(const struct cluster *c, const char *ret_names[NODES_MAX]);
 
-/* Replaces the members of c->config by those that DIR has now, each named as its directory. Sets
- * cli->endpoints to theirs, and cli->tls, c->certs and c->changed. Gives an enum cli_exit. */
+/* Replaces the members of c->config by those that DIR has now, each named as its directory. */
+void cluster_read_members(struct cluster *c);
+
+/* Reads the members, and sets cli->endpoints, cli->tls and c->certs. Returns an exit code. */
 int cluster_use_endpoints(struct cluster *c);
 
 /* Whether no node has data yet. */
@@ -79,10 +93,11 @@ const char *cluster_last_log(const struct cluster *c, const char *name);
  * another container, or on another machine that has mounted the directory. */
 int64_t cluster_pid(const struct cluster *c, const char *name);
 
-/* Starts the nodes that do not run and waits, at most wait_ms, until all serve; then, unless
- * `detach`, watches those it started until they end or a signal stops them. Gives an enum cli_exit,
- * having explained whatever is not CLI_OK. */
-int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms);
+/* After cluster_use_endpoints, starts the nodes that do not run, waits at most wait_ms until all
+ * serve, and calls `ready`. Unless `detach`, it then watches those that it started until they end
+ * or a signal stops them. Returns an exit code, and has explained any failure. */
+int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms,
+                  void (*ready)(const struct cluster *c, uint32_t running));
 
 /* Stops all nodes. Gives an enum cli_exit. */
 int cluster_stop(struct cluster *c);
@@ -95,8 +110,9 @@ int cluster_stop_some(struct cluster *c, uint32_t set, bool kill);
 /* Prints the state of a cluster that is ready, and what the user can do next. */
 void cluster_welcome(const struct cluster *c, uint32_t running);
 
-/* These read or forget the active faults, and give an enum cli_exit. */
+/* These read, replace or forget the active faults, and give an enum cli_exit. */
 int cluster_load_faults(const struct cluster *c, struct fault_list *list);
+int cluster_save_faults(const struct cluster *c, const struct fault_list *list);
 int cluster_clear_faults(const struct cluster *c);
 
 void cluster_print_faults(const struct cluster *c, const struct fault_list *list);

@@ -1,13 +1,110 @@
 /*
- * cluster_dir.c - which nodes a local cluster has now. The file lists only the founders;
- * the cards of the nodes (node_dir.h) say who has come, gone and moved since.
+ * cluster_dir.c - which nodes a local cluster has now, and which of them run. Its file lists only
+ * the initial members; their member files (node_dir.h) say who has come, gone and moved since.
  */
 #include <dirent.h>
+#include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "kv/cli/cluster/cluster.h"
 #include "kv/datadir/node_dir.h"
+#include "kv/disk/store_dir.h"
 #include "net/address.h"
+
+enum { LOG_TAIL = 4096, PID_MAX = 20, COMMAND_LINE_MAX = 16384 };
+
+const char *cluster_path(const struct cluster *c, const char *name, const char *suffix)
+{
+    return cli_format(c->cli, "%s/%s%s", c->dir, name, suffix);
+}
+
+/* Returns the process that has locked the file, in the terms of cluster_pid. */
+static int64_t locker_of(const char *path)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return 0;
+    }
+    bool locked = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    (void) close(fd); /* nothing was written */
+    if (!locked) {
+        return 0;
+    }
+    return lock.l_pid > 0 ? lock.l_pid : -1;
+}
+
+/* Returns the process in DIR/NAME.pid, which `cluster up` of 0.1.0 wrote, or 0. The number may be
+ * another program's by now, so the command line must be that of this node. */
+static int64_t pid_in_file(const struct cluster *c, const char *name)
+{
+    char text[COMMAND_LINE_MAX] = "";
+    int64_t pid = 0;
+    (void) node_dir_read(c->dir, cli_format(c->cli, "%s.pid", name), (uint8_t *) text, PID_MAX);
+    text[strcspn(text, "\n")] = '\0';
+    char *dir = cli_parse_number(text, &pid) == OK && pid > 1 ? realpath(c->dir, NULL) : NULL;
+    if (dir == NULL) {
+        return 0;
+    }
+    const char *data_dir = cli_format(c->cli, "%s/%s", dir, name);
+    free(dir);
+    size_t size = node_dir_read(cli_format(c->cli, "/proc/%lld", (long long) pid), "cmdline",
+                                (uint8_t *) text, sizeof text - 1);
+    text[size] = '\0';
+    bool serves = false;
+    bool has_dir = false;
+    for (const char *word = text; word < text + size; word += strlen(word) + 1) {
+        serves = serves || strcmp(word, "serve") == 0;
+        has_dir = has_dir || strcmp(word, data_dir) == 0;
+    }
+    return serves && has_dir ? pid : 0;
+}
+
+/* A node of 0.1.0 has no file `lock`. LevelDB locks its log, unless it keeps that in memory or has
+ * not opened it yet. */
+int64_t cluster_pid(const struct cluster *c, const char *name)
+{
+    int64_t pid = locker_of(cluster_path(c, name, "/lock"));
+    pid = pid != 0 ? pid : pid_in_file(c, name);
+    return pid != 0 ? pid : locker_of(cluster_path(c, name, "/log/LOCK"));
+}
+
+bool cluster_is_new(const struct cluster *c)
+{
+    const char *names[NODES_MAX];
+    uint32_t count = cluster_directories(c, names);
+    for (uint32_t i = 0; i < count; i++) {
+        const char *log = cluster_path(c, names[i], "/log");
+        bool prepared =
+            store_dir_is_vacant(log) && !node_dir_has(cluster_path(c, names[i], ""), "key");
+        if (access(log, F_OK) == 0 && !prepared) {
+            return false;
+        }
+    }
+    return true;
+}
+
+const char *cluster_last_log(const struct cluster *c, const char *name)
+{
+    char *tail = arena_alloc(&c->cli->arena, LOG_TAIL);
+    FILE *f = fopen(cluster_path(c, name, ".log"), "r");
+    if (f == NULL) {
+        return "";
+    }
+    if (fseek(f, 1 - LOG_TAIL, SEEK_END) != 0) {
+        rewind(f); /* shorter than that */
+    }
+    size_t size = fread(tail, 1, LOG_TAIL - 1, f);
+    (void) fclose(f); /* nothing was written */
+    while (size > 0 && tail[size - 1] == '\n') {
+        size--;
+    }
+    tail[size] = '\0';
+    const char *line = strrchr(tail, '\n');
+    return line == NULL ? tail : line + 1;
+}
 
 /* Only the member's own name counts, so that nobody starts or deletes a copy like n4.old. */
 static bool has_joined(const struct cluster *c, const char *name)
@@ -86,7 +183,7 @@ static struct config_member member_at(const struct cluster *c, const struct conf
                                    .client = address_of(c, m->client)};
 }
 
-static void follow_cards(struct cluster *c)
+void cluster_read_members(struct cluster *c)
 {
     const char *names[NODES_MAX];
     uint32_t owners[NODES_MAX];
@@ -125,44 +222,4 @@ static void follow_cards(struct cluster *c)
     }
     c->config->cluster.members = members;
     c->config->cluster.members_count = found;
-}
-
-/* Gives the scheme. For a file that names its own certificates, the environment names the user's.
- */
-static const char *use_tls(struct cluster *c)
-{
-    struct cli *cli = c->cli;
-    const char *certs = cluster_path(c, CLI_CERT_DIR, "");
-    if (c->tls || node_dir_has(certs, "ca.crt")) {
-        c->certs = certs;
-        cli->tls = cli_cert_files(cli, certs, CLI_CERT_USER, "root");
-    } else if (c->config->tls.cert[0] == '\0') {
-        cli->tls = (struct tls_files){0};
-        return "";
-    }
-    return "https://";
-}
-
-int cluster_use_endpoints(struct cluster *c)
-{
-    struct cli *cli = c->cli;
-    follow_cards(c);
-    uint32_t count = c->config->cluster.members_count;
-    if (count == 0) {
-        return cli_fail(cli, CLI_LOCAL,
-                        "the cluster has removed all nodes in %s; start the others with 'synod "
-                        "serve --data-dir DIR'",
-                        c->dir);
-    }
-    if (count > CLIENT_ENDPOINTS_MAX) {
-        return cli_fail(cli, CLI_LOCAL, "the cluster in %s has more than %d nodes", c->dir,
-                        (int) CLIENT_ENDPOINTS_MAX);
-    }
-    const char *scheme = use_tls(c);
-    for (uint32_t i = 0; i < count; i++) {
-        cli->endpoints[i] = cli_address(cli, scheme, &c->config->cluster.members[i].client);
-    }
-    cli->endpoints_count = count;
-    cli_aim(cli);
-    return CLI_OK;
 }

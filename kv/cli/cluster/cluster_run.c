@@ -411,20 +411,16 @@ static int heed_faults(struct run *r)
     return code;
 }
 
-int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
+int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms,
+                  void (*ready)(const struct cluster *c, uint32_t running))
 {
-    int code = cluster_use_endpoints(c);
     /* A linearizable read that needs no login: a node that answers also reaches a quorum. */
     struct run r = {.cluster = c, .question = CLIENT_AUTH_STATUS};
-    for (; code == CLI_OK && r.count < c->config->cluster.members_count; r.count++) {
+    for (; r.count < c->config->cluster.members_count; r.count++) {
         const struct config_member *m = &c->config->cluster.members[r.count];
         r.nodes[r.count] = (struct node){.name = m->name, .id = m->id};
     }
-    if (code == CLI_OK && c->certs != NULL) {
-        code = cli_cert_complete(c->cli, c->certs, c->config);
-        cli_flush(c->cli);
-    }
-    code = code != CLI_OK ? code : run_begin(&r);
+    int code = run_begin(&r);
     code = code != CLI_OK ? code : heed_faults(&r);
     if (code != CLI_OK) {
         return code;
@@ -451,7 +447,7 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms)
         (void) stop(&r, true, SIGTERM); /* that it failed is said already */
         return code;
     }
-    cluster_welcome(c, look(&r, false));
+    ready(c, look(&r, false));
     /* A connection that does not react would delay the nodes' stop. */
     client_blocking_free(c->cli->client);
     c->cli->client = NULL;

@@ -1,16 +1,14 @@
 /*
- * man.c - the manual pages, in roff: synod(1) from the table of commands, and synod.yaml(5)
- * from that of the settings.
+ * man.c - manual pages in roff, from a program's commands and from the settings.
  */
 #include <string.h>
 
-#include "base/assert.h"
+#include "base/text/text.h"
 #include "base/version.h"
-#include "kv/cli/cli_internal.h"
-#include "kv/config/config.h"
+#include "kv/cli/frame/command.h"
 
 /* Text in which no character means anything to roff. `fill`: an empty line begins a paragraph. */
-static void escape(struct cli *cli, struct bytes text, bool fill)
+static void escape(struct buf *out, struct bytes text, bool fill)
 {
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
@@ -24,100 +22,95 @@ static void escape(struct cli *cli, struct bytes text, bool fill)
                             : c == '.' && first          ? "\\&."
                             : c == '\n' && first && fill ? ".PP\n"
                                                          : NULL;
-        cli_print_bytes(cli, other != NULL ? bytes_str(other) : bytes_of(text.data + i, 1));
+        text_add(out, "%s", other != NULL ? other : (const char[]) {(char) c, '\0'});
     }
 }
 
-/* `before` and `after` are roff. */
-static void put(struct cli *cli, const char *before, const char *text, const char *after)
+/* `before` and `after` are roff. If the text is NULL, nothing is appended. */
+static void put(struct buf *out, const char *before, const char *text, const char *after)
 {
-    cli_print(cli, "%s", before);
-    escape(cli, bytes_str(text), strstr(before, ".nf") == NULL);
-    cli_print(cli, "%s", after);
+    if (text != NULL) {
+        text_add(out, "%s", before);
+        escape(out, bytes_str(text), strstr(before, ".nf") == NULL);
+        text_add(out, "%s", after);
+    }
 }
 
-static void head(struct cli *cli, const char *title, const char *name)
+static void head(struct buf *out, const char *name, int section, const char *summary)
 {
-    cli_print(cli, ".TH %s \"\" \"Synod %s\"\n.nh\n.ad l\n.SH NAME\n%s\n", title, SYNOD_VERSION,
-              name);
+    put(out, ".TH ", name, "");
+    text_add(out, " %d \"\" \"Synod %s\"\n.nh\n.ad l\n", section, SYNOD_VERSION);
+    put(out, ".SH NAME\n", name, " \\- ");
+    put(out, "", summary, "\n");
 }
 
-static void put_flags(struct cli *cli, const struct cli_flag *flags, uint32_t count)
+static void put_flags(struct buf *out, const struct cli_flag *flags, uint32_t count)
 {
     for (const struct cli_flag *f = flags; count-- > 0; f++) {
-        cli_print(cli, ".TP\n");
+        text_add(out, ".TP\n");
         if (f->letter != 0) {
-            cli_print(cli, "\\fB\\-%c\\fR, ", f->letter);
+            text_add(out, "\\fB\\-%c\\fR, ", f->letter);
         }
-        put(cli, "\\fB\\-\\-", f->name, "\\fR");
-        if (f->argument != NULL) {
-            put(cli, " \\fI", f->argument, "\\fR");
-        }
-        put(cli, "\n", f->help, "\n");
+        put(out, "\\fB\\-\\-", f->name, "\\fR");
+        put(out, " \\fI", f->argument, "\\fR");
+        put(out, "\n", f->help, f->kind & FLAG_REQUIRED ? " (required)\n" : "\n");
     }
 }
 
-static void put_command(struct cli *cli, const struct cli_command *c)
+static void put_command(struct buf *out, const struct cli_program *p, const struct cli_command *c)
 {
-    put(cli, ".SS synod ", c->name, c->arguments[0] == '\0' ? "" : " ");
-    put(cli, "", c->arguments, "\n");
-    put(cli, "", c->summary, c->client ? " (takes the client flags)\n" : "\n");
-    if (c->description != NULL) {
-        put(cli, ".PP\n", c->description, "");
+    put(out, ".SS ", p->name, " ");
+    put(out, "", c->name, "");
+    put(out, " ", c->arguments, "");
+    put(out, "\n", c->summary, c->client ? " (takes the client flags)\n" : "\n");
+    put(out, ".PP\n", c->description, "");
+    put_flags(out, c->flags, c->flags_count);
+    put(out, ".PP\n", c->notes, "");
+    if (c->more_help != NULL) {
+        put(out, ".PP\n", "With --help, the command prints the full list.", "\n");
     }
-    put_flags(cli, c->flags, c->flags_count);
-    if (c->examples[0] != '\0') {
-        put(cli, ".PP\nExamples:\n.nf\n", c->examples, ".fi\n");
-    }
+    put(out, ".PP\nExamples:\n.nf\n", c->examples, ".fi\n");
 }
 
-void cli_man_commands(struct cli *cli, const char *exit_codes)
+void cli_man_program(const struct cli_program *p, struct buf *out)
 {
     const char *group = "";
-    head(cli, "SYNOD 1", "synod \\- a replicated key\\-value store");
-    cli_print(cli, ".SH SYNOPSIS\n"
-                   "\\fBsynod\\fR \\fICOMMAND\\fR [\\fIARGUMENT\\fR...] [\\fIFLAG\\fR...]\n"
-                   ".SH CLIENT FLAGS\n");
-    put_flags(cli, cli_common_flags, COMMON_COUNT);
-    for (uint32_t i = 0; cli_command_at(i) != NULL; i++) {
-        const struct cli_command *c = cli_command_at(i);
-        if (strcmp(group, c->group) != 0) {
-            group = c->group;
-            put(cli, ".SH ", group, "\n");
-        }
-        put_command(cli, c);
+    head(out, p->name, 1, p->summary);
+    put(out, ".SH SYNOPSIS\n\\fB", p->name,
+        "\\fR \\fICOMMAND\\fR [\\fIARGUMENT\\fR...] [\\fIFLAG\\fR...]\n");
+    put(out, ".SH ", p->common_count > 1 ? "CLIENT FLAGS" : NULL, "\n");
+    put_flags(out, p->common, p->common_count);
+    for (const struct cli_command *const *c = p->commands; *c != NULL; c++) {
+        put(out, ".SH ", strcmp(group, (*c)->group) != 0 ? (*c)->group : NULL, "\n");
+        group = (*c)->group;
+        put_command(out, p, *c);
     }
-    put(cli, ".SH EXIT STATUS\n", exit_codes, ".SH SEE ALSO\n.BR synod.yaml (5)\n");
+    put(out, ".SH EXIT STATUS\n", p->exit_codes, "");
+    text_add(out, ".SH SEE ALSO\n.BR synod (1),\n.BR synod.yaml (5)\n");
 }
 
 /* Each line of the help is a comment, a section, or a setting and its comment. */
-void cli_man_settings(struct cli *cli)
+void cli_man_settings(char *help, struct buf *out)
 {
-    struct buf help;
-    char *rest = NULL;
-    buf_init(&help, SIZE_MAX);
-    ASSERT(config_print_help(&help) == OK && buf_append(&help, "", 1) == OK); /* it has no limit */
-    head(cli, "SYNOD.YAML 5", "synod.yaml \\- the configuration of a cluster and its nodes");
-    cli_print(cli, ".SH DESCRIPTION\n");
-    for (char *line = strtok_r((char *) help.data, "\n", &rest); line != NULL;
-         line = strtok_r(NULL, "\n", &rest)) {
+    head(out, "synod.yaml", 5, "the configuration of a cluster and its nodes");
+    text_add(out, ".SH DESCRIPTION\n");
+    for (char *line; (line = strtok_r(help, "\n", &help)) != NULL;) {
         char *comment = strstr(line, " # ");
         if (line[0] == '#') {
-            put(cli, "", line + 2, "\n");
+            put(out, "", line + 2, "\n");
         } else if (line[0] != ' ') {
-            put(cli, ".SS ", line, "\n");
+            put(out, ".SS ", line, "\n");
         } else if (comment == NULL) {
-            put(cli, ".br\n", line + strspn(line, " "), "\n");
+            put(out, ".br\n", line + strspn(line, " "), "\n");
         } else {
             char *end = comment;
             while (end[-1] == ' ') {
                 end--;
             }
             *end = '\0';
-            put(cli, ".TP\n\\fB", line + 2, "\\fR\n");
-            put(cli, "", comment + 3, "\n");
+            put(out, ".TP\n\\fB", line + 2, "\\fR\n");
+            put(out, "", comment + 3, "\n");
         }
     }
-    cli_print(cli, ".SH SEE ALSO\n.BR synod (1)\n");
-    buf_release(&help);
+    text_add(out, ".SH SEE ALSO\n.BR synod (1)\n");
 }

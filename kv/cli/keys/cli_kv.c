@@ -42,8 +42,8 @@ enum { PUT_PREV_KV, PUT_LEASE, PUT_TTL, PUT_VALUE };
 static const struct cli_flag put_flags[] = {
     [PUT_PREV_KV] = {"prev-kv", 0, FLAG_SWITCH, NULL, "also print the previous value", NULL},
     [PUT_LEASE] = {"lease", 0, FLAG_TEXT, "ID", "delete the key when this lease expires", NULL},
-    [PUT_TTL] = {"ttl", 0, FLAG_SECONDS, "TIME", "delete the key after this time, by a new lease",
-                 NULL},
+    [PUT_TTL] = {"ttl", 0, FLAG_SECONDS | FLAG_IN_FULL, "TIME",
+                 "delete the key after this time, by a new lease", NULL},
     [PUT_VALUE] = {"value", 0, FLAG_TEXT, "TEXT", "the value, whatever it is; never reads stdin",
                    NULL},
 };
@@ -121,7 +121,7 @@ static int run_put(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_put = {
     .group = "Keys and values",
     .name = "put",
-    .arguments = "KEY [VALUE]",
+    CLI_WORDS("KEY [VALUE]", 1, 2, WORD_TEXT),
     .summary = "store a value under a key",
     .description =
         "Without VALUE, or with '-', reads the value from stdin, byte for byte. Empty stdin is\n"
@@ -176,8 +176,10 @@ static const struct cli_flag get_flags[] = {
     [GET_ORDER] = {"order", 0, FLAG_CHOICE, "ORDER", "ascend or descend", orders},
     [GET_SORT_BY] = {"sort-by", 0, FLAG_CHOICE, "WHAT", "key, version, create, modify or value",
                      targets},
-    [GET_RAW] = {"raw", 0, FLAG_SWITCH, NULL, "print exactly the bytes of one value", NULL},
-    [GET_FAIL] = {"fail", 0, FLAG_SWITCH, NULL, "exit with 1 if no key is found", NULL},
+    [GET_RAW] = {"raw", 0, FLAG_SWITCH | FLAG_IN_FULL, NULL, "print exactly the bytes of one value",
+                 NULL},
+    [GET_FAIL] = {"fail", 0, FLAG_SWITCH | FLAG_IN_FULL, NULL, "exit with 1 if no key is found",
+                  NULL},
 };
 
 static void print_range(struct cli *cli, void *ctx, const struct Api__RangeResponse *range)
@@ -244,7 +246,8 @@ static int run_get(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_get = {
     .group = "Keys and values",
     .name = "get",
-    .arguments = "KEY [RANGE_END]",
+    .if_missing = "for all keys, give --prefix \"\"; ",
+    CLI_WORDS("KEY [RANGE_END]", 1, 2, WORD_TEXT),
     .summary = "read a key, or the keys of a range",
     .description =
         "Prints each key and its value on separate lines, and nothing for a missing key. With\n"
@@ -252,12 +255,11 @@ const struct cli_command cli_get = {
         "fetched in pages, all at one revision, and --timeout applies to each page. A range that\n"
         "is not sorted by key must fit into one response.\n\n"
         "On a terminal, control characters are escaped unless you give --raw.\n",
-    .examples =
-        "  synod get greeting\n"
-        "  synod get --prefix user/ --limit 10 --order descend --sort-by modify\n"
-        "  synod get picture --raw --fail > picture.png\n"
-        "  synod get --prefix \"\" -w table   # all keys\n"
-        "  synod get greeting --rev 5 -w json\n",
+    .examples = "  synod get greeting\n"
+                "  synod get --prefix user/ --limit 10 --order descend --sort-by modify\n"
+                "  synod get picture --raw --fail > picture.png\n"
+                "  synod get --prefix \"\" -w table   # all keys\n"
+                "  synod get greeting --rev 5 -w json\n",
     CLI_FLAGS(get_flags),
     .client = true,
     .run = run_get,
@@ -308,7 +310,8 @@ static int run_del(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_del = {
     .group = "Keys and values",
     .name = "del",
-    .arguments = "KEY [RANGE_END]",
+    .refuses_odd_dash = true,
+    CLI_WORDS("KEY [RANGE_END]", 1, 2, WORD_TEXT),
     .summary = "delete a key, or the keys of a range",
     .description =
         "Prints how many keys it deleted; 0 is not an error. The cluster refuses a delete for\n"
@@ -385,7 +388,7 @@ static int run_compact(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_compact = {
     .group = "Keys and values",
     .name = "compact",
-    .arguments = "REV|now",
+    CLI_WORDS("REV|now", 1, 1, WORD_TEXT),
     .summary = "delete the history before a revision",
     .description =
         "Reads and watches at older revisions fail afterwards. Current values are kept. The quota\n"

@@ -47,7 +47,7 @@ static int run_grant(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_lease_grant = {
     OF_A_LEASE,
     .name = "lease grant",
-    .arguments = "TTL",
+    CLI_WORDS("TTL", 1, 1, WORD_TEXT),
     .summary = "create a lease, for keys that expire",
     .description =
         "Prints the id for 'synod put --lease'. The cluster deletes the lease and its keys when\n"
@@ -75,7 +75,7 @@ static int run_revoke(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_lease_revoke = {
     OF_A_LEASE,
     .name = "lease revoke",
-    .arguments = "ID",
+    CLI_WORDS("ID", 1, 1, WORD_TEXT),
     .summary = "delete a lease and its keys",
     .description = "Deletes all its keys in one revision.\n",
     .examples = "  synod lease revoke 1f6c0a94d2e7b305\n",
@@ -119,7 +119,7 @@ static int run_ttl(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_lease_ttl = {
     OF_A_LEASE,
     .name = "lease ttl",
-    .arguments = "ID",
+    CLI_WORDS("ID", 1, 1, WORD_TEXT),
     .summary = "print how long a lease has left",
     .description = "An expired lease is not an error. In JSON its TTL is -1.\n",
     .examples = "  synod lease ttl 1f6c0a94d2e7b305 --keys\n",
@@ -214,7 +214,7 @@ static int run_keep_alive(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_lease_keep_alive = {
     OF_A_LEASE,
     .name = "lease keep-alive",
-    .arguments = "ID",
+    CLI_WORDS("ID", 1, 1, WORD_TEXT),
     .summary = "renew a lease until Ctrl-C",
     .description =
         "Renews every third of the TTL, at any available endpoint. Exits with 1 if the lease has\n"

@@ -410,7 +410,7 @@ static int run_lock(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_lock = {
     .group = "Leases and locks",
     .name = "lock",
-    .arguments = "NAME [-- COMMAND...]",
+    CLI_WORDS("NAME [-- COMMAND...]", 1, WORDS_ANY, WORD_TEXT),
     .summary = "hold a lock while a command runs, or until Ctrl-C",
     .description =
         "Waits for the lock, runs COMMAND, releases the lock and exits with the command's status.\n"
@@ -446,7 +446,7 @@ static int run_elect(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_elect = {
     .group = "Leases and locks",
     .name = "elect",
-    .arguments = "NAME [VALUE]",
+    CLI_WORDS("NAME [VALUE]", 1, 2, WORD_TEXT),
     .summary = "campaign in an election, or observe its leader",
     .description =
         "Waits until it is elected, prints its key and VALUE, and resigns on Ctrl-C or SIGTERM.\n"

@@ -345,7 +345,10 @@ static int run_watch(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_watch = {
     .group = "Keys and values",
     .name = "watch",
-    .arguments = "KEY [RANGE_END]",
+    .after_dashes =
+        "is RANGE_END, not a command as in etcdctl; to run a command, give --exec COMMAND",
+    .if_missing = "for all keys, give --prefix \"\"; ",
+    CLI_WORDS("KEY [RANGE_END]", 1, 2, WORD_TEXT),
     .summary = "print the changes of a key, or of the keys of a range",
     .description =
         "Prints PUT or DELETE, the key and the value, each on its own line, until Ctrl-C. If its\n"

@@ -1,12 +1,8 @@
 /*
- * cli_cluster.c - cluster up and down: a whole cluster on this machine, and its directory.
+ * cli_cluster.c - cluster up and down: a whole cluster on this machine.
  */
-#include "kv/cli/cluster/cluster.h"
-
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -14,175 +10,15 @@
 #include "base/durable.h"
 #include "base/mem.h"
 #include "base/text/shell.h"
+#include "kv/cli/node/serve_options.h"
 #include "kv/config/config_flat.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/store.h"
-#include "kv/disk/store_dir.h"
 #include "kv/disk/store_kind.h"
-#include "kv/offline/migrate.h"
 #include "kv/offline/snapshot_file.h"
 
 #define NODES_DEFAULT 3
-
-enum {
-    STATUS_TIMEOUT_MS = 2000,
-    TEXT_MAX = 2 * 1024 * 1024, /* more than a configuration may have */
-    LOG_TAIL = 4096,
-    PID_MAX = 20, /* digits */
-    COMMAND_LINE_MAX = 16384,
-};
-
-/* ---- The directory ---- */
-
-const char *cluster_path(const struct cluster *c, const char *name, const char *suffix)
-{
-    return cli_format(c->cli, "%s/%s%s", c->dir, name, suffix);
-}
-
-const char *cluster_default_dir(const struct cli *cli)
-{
-    const char *dir = cli_getenv(cli, CLUSTER_DIR_VARIABLE);
-    return dir != NULL && dir[0] != '\0' ? dir : CLUSTER_DIR_DEFAULT;
-}
-
-const char *cluster_dir_flag(const struct cluster *c)
-{
-    bool implied = strcmp(c->dir, cluster_default_dir(c->cli)) == 0;
-    return implied ? "" : cli_format(c->cli, " --dir %s", shell_word(c->dir).text);
-}
-
-/* Returns the process that has locked the file, in the terms of cluster_pid. */
-static int64_t locker_of(const char *path)
-{
-    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return 0;
-    }
-    bool locked = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-    (void) close(fd); /* nothing was written */
-    if (!locked) {
-        return 0;
-    }
-    return lock.l_pid > 0 ? lock.l_pid : -1;
-}
-
-/* Returns the process in DIR/NAME.pid, which `cluster up` of 0.1.0 wrote, or 0. The number may be
- * another program's by now, so the command line must be that of this node. */
-static int64_t pid_in_file(const struct cluster *c, const char *name)
-{
-    char text[COMMAND_LINE_MAX] = "";
-    int64_t pid = 0;
-    (void) node_dir_read(c->dir, cli_format(c->cli, "%s.pid", name), (uint8_t *) text, PID_MAX);
-    text[strcspn(text, "\n")] = '\0';
-    char *dir = cli_parse_number(text, &pid) == OK && pid > 1 ? realpath(c->dir, NULL) : NULL;
-    if (dir == NULL) {
-        return 0;
-    }
-    const char *data_dir = cli_format(c->cli, "%s/%s", dir, name);
-    free(dir);
-    size_t size = node_dir_read(cli_format(c->cli, "/proc/%lld", (long long) pid), "cmdline",
-                                (uint8_t *) text, sizeof text - 1);
-    text[size] = '\0';
-    bool serves = false;
-    bool has_dir = false;
-    for (const char *word = text; word < text + size; word += strlen(word) + 1) {
-        serves = serves || strcmp(word, "serve") == 0;
-        has_dir = has_dir || strcmp(word, data_dir) == 0;
-    }
-    return serves && has_dir ? pid : 0;
-}
-
-/* A node of 0.1.0 has no file `lock`. LevelDB locks its log, unless it keeps that in memory or has
- * not opened it yet. */
-int64_t cluster_pid(const struct cluster *c, const char *name)
-{
-    int64_t pid = locker_of(cluster_path(c, name, "/lock"));
-    pid = pid != 0 ? pid : pid_in_file(c, name);
-    return pid != 0 ? pid : locker_of(cluster_path(c, name, "/log/LOCK"));
-}
-
-/* Refuses the data of 0.1.0 before anything in DIR changes, so that 0.1.0 can still start it. */
-static int check_release(const struct cluster *c)
-{
-    const char *names[NODES_MAX];
-    const char *dirs = "";
-    uint32_t count = cluster_directories(c, names);
-    for (uint32_t i = 0; i < count; i++) {
-        const char *dir = cluster_path(c, names[i], "");
-        if (migrate_is_needed(dir)) {
-            dirs = cli_format(c->cli, "%s %s", dirs, shell_word(dir).text);
-        }
-    }
-    if (dirs[0] == '\0') {
-        return CLI_OK;
-    }
-    return cli_fail(c->cli, CLI_LOCAL,
-                    "%s has a cluster of synod 0.1.0; stop it with 'synod cluster down --dir %s', "
-                    "run 'synod migrate%s -o FILE', and then 'synod cluster up --restore FILE "
-                    "--keep-history --dir NEW-DIR'",
-                    c->dir, shell_word(c->dir).text, dirs);
-}
-
-bool cluster_is_new(const struct cluster *c)
-{
-    const char *names[NODES_MAX];
-    uint32_t count = cluster_directories(c, names);
-    for (uint32_t i = 0; i < count; i++) {
-        const char *log = cluster_path(c, names[i], "/log");
-        bool prepared =
-            store_dir_is_vacant(log) && !node_dir_has(cluster_path(c, names[i], ""), "key");
-        if (access(log, F_OK) == 0 && !prepared) {
-            return false;
-        }
-    }
-    return true;
-}
-
-const char *cluster_last_log(const struct cluster *c, const char *name)
-{
-    char *tail = arena_alloc(&c->cli->arena, LOG_TAIL);
-    FILE *f = fopen(cluster_path(c, name, ".log"), "r");
-    if (f == NULL) {
-        return "";
-    }
-    if (fseek(f, 1 - LOG_TAIL, SEEK_END) != 0) {
-        rewind(f); /* shorter than that */
-    }
-    size_t size = fread(tail, 1, LOG_TAIL - 1, f);
-    (void) fclose(f); /* nothing was written */
-    while (size > 0 && tail[size - 1] == '\n') {
-        size--;
-    }
-    tail[size] = '\0';
-    const char *line = strrchr(tail, '\n');
-    return line == NULL ? tail : line + 1;
-}
-
-/* Whether a user has put a file with only settings into a directory that has no cluster yet. */
-static bool is_prepared(const struct cluster *c)
-{
-    struct buf text;
-    buf_init(&text, TEXT_MAX);
-    bool prepared = !node_dir_has(c->dir, "n1/key") &&
-                    config_read(cluster_path(c, "cluster", ".yaml"), &text, NULL) == OK &&
-                    config_has_only_settings(buf_bytes(&text), &c->cli->arena);
-    buf_release(&text);
-    return prepared;
-}
-
-/* Reads DIR/cluster.yaml, if there is one. */
-static int load(struct cluster *c)
-{
-    struct cli *cli = c->cli;
-    int err = config_load(cluster_path(c, "cluster", ".yaml"), &c->config, &cli->error);
-    if (err != OK && err != ERR_NOT_FOUND && !is_prepared(c)) {
-        return cli_fail_error(cli, CLI_LOCAL);
-    }
-    buf_clear(&cli->error);
-    return CLI_OK;
-}
 
 /* Replaces the file as a whole. */
 static int write_config(struct cluster *c, struct bytes text)
@@ -270,7 +106,7 @@ static int add_member(const struct cluster *c, const struct cli_value *v, uint32
     int err =
         buf_printf(text, "    - {id: %u, name: n%u, peer: \"%s\", client: \"%s\"}\n", i + 1, i + 1,
                    cli_address(c->cli, "", &m.peer), cli_address(c->cli, "", &m.client));
-    ASSERT(err == OK); /* TEXT_MAX is enough for all members */
+    ASSERT(err == OK); /* CLUSTER_TEXT_MAX is enough for all members */
     return CLI_OK;
 }
 
@@ -412,9 +248,9 @@ static int configure(struct cluster *c, const struct cli_args *args)
     struct buf old;
     struct buf file;
     struct buf text;
-    buf_init(&old, TEXT_MAX);
-    buf_init(&file, TEXT_MAX);
-    buf_init(&text, TEXT_MAX);
+    buf_init(&old, CLUSTER_TEXT_MAX);
+    buf_init(&file, CLUSTER_TEXT_MAX);
+    buf_init(&text, CLUSTER_TEXT_MAX);
     bool exists = config_read(path, &old, NULL) == OK;
     int err = given == NULL ? OK : config_read(given, &file, &c->cli->error);
     const struct bytes source = buf_bytes(given != NULL ? &file : &old);
@@ -507,17 +343,18 @@ static int run_up(struct cli *cli, const struct cli_args *args)
     }
     c.engine = v[UP_ENGINE].set ? cli_engine_name(v[UP_ENGINE].text) : NULL;
     c.tls = v[UP_TLS].set;
-    cli->timeout_ms = STATUS_TIMEOUT_MS;
-    int code = load(&c);
-    code = code != CLI_OK || v[UP_FRESH].set ? code : check_release(&c);
+    int code = cluster_load(&c);
+    code = code != CLI_OK || v[UP_FRESH].set ? code : cluster_check_release(&c);
     if (code == CLI_OK) {
         code = v[UP_RESTORE].set ? configure_restored(&c, args) : configure(&c, args);
     }
-    if (code == CLI_OK) {
-        code = cluster_start(&c, v[UP_DETACH].set,
-                             v[UP_WAIT].set ? (uint64_t) v[UP_WAIT].number
-                                            : CLUSTER_WAIT_S * 1000);
+    code = code != CLI_OK ? code : cluster_use_endpoints(&c);
+    if (code == CLI_OK && c.certs != NULL) {
+        code = cli_cert_complete(cli, c.certs, c.config);
+        cli_flush(cli);
     }
+    const uint64_t wait_ms = v[UP_WAIT].set ? (uint64_t) v[UP_WAIT].number : CLUSTER_WAIT_S * 1000;
+    code = code != CLI_OK ? code : cluster_start(&c, v[UP_DETACH].set, wait_ms, cluster_welcome);
     config_free(c.config);
     return code;
 }
@@ -540,51 +377,7 @@ const struct cli_command cli_cluster_up = {
     .run = run_up,
 };
 
-/* ---- A cluster that exists ---- */
-
-/* Clients follow $SYNOD_ENDPOINTS, so a user may believe that these commands do, too. Those that
- * scripts have long used with any endpoints only warn. */
-static int check_endpoints(const struct cluster *c)
-{
-    struct cli *cli = c->cli;
-    const char *endpoints = cli->env->endpoints;
-    bool same = endpoints == NULL || endpoints[0] == '\0';
-    for (uint32_t i = 0; !same && i < c->config->cluster.members_count; i++) {
-        const char *port = cli_format(cli, ":%u", c->config->cluster.members[i].client.port);
-        const char *at = strstr(endpoints, port);
-        same = at != NULL && strspn(at + strlen(port), "0123456789") == 0;
-    }
-    if (same) {
-        return CLI_OK;
-    }
-    const char *text = cli_format(cli,
-                                  "this command addresses the cluster in %s, but $SYNOD_ENDPOINTS "
-                                  "names another; choose with --dir or $" CLUSTER_DIR_VARIABLE,
-                                  c->dir);
-    if (cli->command != &cli_cluster_start && cli->command != &cli_cluster_stop &&
-        cli->command != &cli_cluster_status && cli->command != &cli_cluster_down) {
-        return cli_fail(cli, CLI_USAGE, "%s", text);
-    }
-    cli_note("warning: %s", text);
-    return CLI_OK;
-}
-
-int cluster_open(struct cluster *c, const struct cli_value *dir)
-{
-    struct cli *cli = c->cli;
-    c->dir = dir->set ? dir->text : cluster_default_dir(cli);
-    cli->timeout_ms = STATUS_TIMEOUT_MS;
-    int code = load(c);
-    if (code == CLI_OK && c->config == NULL) {
-        code = cli_fail(cli, CLI_LOCAL,
-                        "there is no cluster in %s: specify its directory with --dir, or create a "
-                        "new cluster with 'synod cluster up'",
-                        c->dir);
-    }
-    bool starts = cli->command == &cli_cluster_start || cli->command == &cli_cluster_restart;
-    code = code != CLI_OK || !starts ? code : check_release(c);
-    return code != CLI_OK || dir->set ? code : check_endpoints(c);
-}
+/* ---- cluster down ---- */
 
 static const struct cli_flag down_flags[] = {CLUSTER_FLAG_DIR};
 

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/text/shell.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/commands.h"
 #include "kv/datadir/layout.h"
 #include "kv/offline/dump.h"
 #include "kv/offline/offline.h"
@@ -19,8 +20,8 @@ enum { F_DATA_DIR, F_SECRETS, F_FROM, F_TO };
 enum { F_KEYS = 1, F_VERSIONS, F_TABLE, F_LOOKUP };
 
 static const struct cli_flag flags[] = {
-    [F_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
-                    "data directory of the stopped node (required)", NULL},
+    [F_DATA_DIR] = {"data-dir", 0, FLAG_TEXT | FLAG_REQUIRED, "DIR",
+                    "data directory of the stopped node", NULL},
     [F_SECRETS] = {"secrets", 0, FLAG_SWITCH, NULL,
                    "also show password hashes and the key that signs tokens", NULL},
     [F_FROM] = {"from", 0, FLAG_NUMBER, "INDEX", "the first entry and promise to show", NULL},
@@ -28,8 +29,8 @@ static const struct cli_flag flags[] = {
 };
 
 static const struct cli_flag leveldb_flags[] = {
-    [F_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
-                    "data directory of a node, or one database in it (required)", NULL},
+    [F_DATA_DIR] = {"data-dir", 0, FLAG_TEXT | FLAG_REQUIRED, "DIR",
+                    "data directory of a node, or one database in it", NULL},
     [F_KEYS] = {"keys", 0, FLAG_SWITCH, NULL, "also show each key of each batch and block", NULL},
     [F_VERSIONS] = {"versions", 0, FLAG_SWITCH, NULL,
                     "draw the last 20 edits, each with the Version that it produces", NULL},
@@ -139,7 +140,7 @@ static int run_inspect(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_inspect = {
     .group = "Data directories",
     .name = "inspect",
-    .arguments = "[DIR]",
+    CLI_WORDS("[DIR]", 0, 1, WORD_DIR),
     .summary = "summarize what a node's data directory holds",
     .description =
         "Shows which node owns the directory, what it has voted for or promised, which slots of\n"

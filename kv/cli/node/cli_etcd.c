@@ -16,10 +16,12 @@
 #include "base/version.h"
 #include "consensus/member_urls.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/commands.h"
 #include "kv/cli/node/cli_etcd_restore.h"
 #include "kv/cli/node/etcd_import.h"
 #include "kv/cli/node/etcd_member.h"
 #include "kv/cli/node/etcd_wal_dir.h"
+#include "kv/cli/node/serve_options.h"
 #include "kv/config/config.h"
 #include "kv/config/etcd/etcd_node.h"
 #include "kv/config/etcd/etcd_ports.h"
@@ -166,17 +168,16 @@ static int refuse_forced(struct cli *cli, const struct etcd_input *in)
                     in->refused->origin, dir.text, dir.text);
 }
 
-int cli_etcd_run(struct cli *cli, char *const *arguments)
+static int run_etcd(struct cli *cli, char *const *arguments)
 {
     struct etcd_input in = {.arena = &cli->arena, .error = &cli->error};
-    cli->command = &cli_etcd;
     if (etcd_input_read(&in, arguments, cli->env->variables) != OK) {
         return in.refused == etcd_input_value(&in, "force-new-cluster")
                    ? refuse_forced(cli, &in)
                    : cli_fail_error(cli, CLI_USAGE);
     }
     if (in.help) {
-        cli_help_command(cli, &cli_etcd);
+        cli_print_help(cli, cli->command, NULL);
         return CLI_OK;
     }
     if (in.version) { /* scripts take the third word of the first line */
@@ -201,4 +202,6 @@ const struct cli_command cli_etcd = {
         "to 'existing' after the first start. 'synod etcd --help' describes each flag.\n",
     .examples = "  synod etcd --data-dir /var/lib/etcd\n"
                 "  synod etcd --config-file /etc/etcd/etcd.conf.yml\n",
+    .more_help = etcd_flags_describe,
+    .run_unparsed = run_etcd,
 };

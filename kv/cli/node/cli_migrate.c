@@ -20,7 +20,8 @@ enum { MIGRATE_OUTPUT, MIGRATE_FORCE, MIGRATE_SESSIONS_MAX, MIGRATE_WRITE_OUT };
 static const char *const formats[] = {"simple", "json", NULL};
 
 static const struct cli_flag migrate_flags[] = {
-    [MIGRATE_OUTPUT] = {"output", 'o', FLAG_TEXT, "FILE", "the backup to write (required)", NULL},
+    [MIGRATE_OUTPUT] = {"output", 'o', FLAG_TEXT | FLAG_REQUIRED, "FILE", "the backup to write",
+                        NULL},
     [MIGRATE_FORCE] = {"force", 0, FLAG_SWITCH, NULL,
                        "continue even if missing directories leave writes in doubt", NULL},
     [MIGRATE_SESSIONS_MAX] = {"sessions-max", 0, FLAG_NUMBER, "N",
@@ -142,7 +143,7 @@ static int run_migrate(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_migrate = {
     .group = "Backups",
     .name = "migrate",
-    .arguments = "OLD-DIR...",
+    CLI_WORDS("OLD-DIR...", 1, WORDS_ANY, WORD_DIR),
     .summary = "create a backup from the data directories of synod 0.1.0",
     .description =
         "Stop the old cluster, and give the data directory of each of its nodes. The backup has "

@@ -12,8 +12,8 @@
 enum { RELEASE_DATA_DIR, RELEASE_ACCEPT_LOSS };
 
 static const struct cli_flag release_flags[] = {
-    [RELEASE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
-                          "data directory of the stopped node (required)", NULL},
+    [RELEASE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT | FLAG_REQUIRED, "DIR",
+                          "data directory of the stopped node", NULL},
     [RELEASE_ACCEPT_LOSS] = {"accept-loss", 0, FLAG_SWITCH, NULL,
                              "release the node; without it, only show what could be lost", NULL},
 };

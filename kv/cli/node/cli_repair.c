@@ -14,6 +14,7 @@
 #include "base/text/shell.h"
 #include "consensus/consensus.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/commands.h"
 #include "kv/datadir/layout.h"
 #include "kv/offline/node_repair.h"
 #include "kv/server/server.h"
@@ -21,10 +22,10 @@
 enum { REPAIR_DATA_DIR, REPAIR_PLAN, REPAIR_YES };
 
 static const struct cli_flag repair_flags[] = {
-    [REPAIR_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
-                         "data directory of the survivor that will continue (required)", NULL},
-    [REPAIR_PLAN] = {"plan", 0, FLAG_TEXT, "ID",
-                     "the plan id that 'synod repair plan' printed (required)", NULL},
+    [REPAIR_DATA_DIR] = {"data-dir", 0, FLAG_TEXT | FLAG_REQUIRED, "DIR",
+                         "data directory of the survivor that will continue", NULL},
+    [REPAIR_PLAN] = {"plan", 0, FLAG_TEXT | FLAG_REQUIRED, "ID",
+                     "the plan id that 'synod repair plan' printed", NULL},
     [REPAIR_YES] = {"yes", 0, FLAG_SWITCH, NULL, "accept the loss without a prompt", NULL},
 };
 
@@ -216,7 +217,7 @@ static int run_repair(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_repair_plan = {
     .group = "Data directories",
     .name = "repair plan",
-    .arguments = "[COPY...]",
+    CLI_WORDS("[COPY...]", 0, WORDS_ANY, WORD_DIR),
     .summary = "plan the recovery from a permanently lost quorum, and show what may be lost",
     .description =
         "Stop all remaining nodes. Choose one to continue, and copy the data directories of the\n"
@@ -236,7 +237,7 @@ const struct cli_command cli_repair_plan = {
 const struct cli_command cli_repair_apply = {
     .group = "Data directories",
     .name = "repair apply",
-    .arguments = "[COPY...]",
+    CLI_WORDS("[COPY...]", 0, WORDS_ANY, WORD_DIR),
     .summary = "apply a repair plan, making one survivor the whole cluster",
     .description =
         "Shows the plan again and asks for confirmation, because acknowledged writes may be lost.\n"

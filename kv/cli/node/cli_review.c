@@ -25,11 +25,6 @@ enum { TMPFS = 0x01021994 /* statfs(2) */ };
 
 STATIC_ASSERT((int) WHY_CERTIFICATE_WARN_S == (int) SERVER_TLS_WARN_S, "the log warns as early");
 
-void review_expiry(struct review *r, const char *who, const Api__CertificateExpiry *expiry)
-{
-    why_certificates(&r->findings, who, expiry, (int64_t) server_wall_us() / 1000000);
-}
-
 /* Checks the files for clients, or those for peers. Errors: ERR_INVALID, with a line in cli->error.
  */
 static int review_files(struct review *r, const struct config_member *m,

@@ -415,3 +415,8 @@ int review_nodes(struct review *r, const struct tls_files *tls)
     }
     return CLI_OK;
 }
+
+void review_expiry(struct review *r, const char *who, const Api__CertificateExpiry *expiry)
+{
+    why_certificates(&r->findings, who, expiry, (int64_t) server_wall_us() / 1000000);
+}

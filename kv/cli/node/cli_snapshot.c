@@ -16,6 +16,7 @@
 #include "kv/cli/archive/cli_archive.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/node/cli_etcd_restore.h"
+#include "kv/cli/node/serve_options.h"
 #include "kv/cli/node/snapshot_pipe.h"
 #include "kv/config/config.h"
 #include "kv/datadir/node_dir.h"
@@ -425,7 +426,7 @@ static const struct cli_flag save_flags[] = {
 const struct cli_command cli_snapshot_save = {
     .group = GROUP,
     .name = "snapshot save",
-    .arguments = "FILE",
+    CLI_WORDS("FILE", 1, 1, WORD_FILE),
     .summary = "back up a running cluster to one file",
     .description =
         "The file contains every write that was acknowledged before the command started, so the\n"
@@ -495,7 +496,7 @@ static int run_status(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_snapshot_status = {
     .group = GROUP,
     .name = "snapshot status",
-    .arguments = "FILE",
+    CLI_WORDS("FILE", 1, 1, WORD_FILE),
     .summary = "verify a backup and show what it holds",
     .description = "Reads the whole file, and needs no cluster. It exits with 0 only if the file "
                    "can be restored.\nFILE may also be a snapshot of etcd, or the member/snap/db "
@@ -706,7 +707,7 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_snapshot_restore = {
     .group = GROUP,
     .name = "snapshot restore",
-    .arguments = "FILE|DIR",
+    CLI_WORDS("FILE|DIR", 1, 1, WORD_FILE),
     .summary = "create a member of a new cluster from a backup or an archive",
     .description =
         "Restore the same file for every member of the configuration, then start each with 'synod\n"

@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "kv/cli/cluster/cluster_targets.h"
+#include "kv/cli/commands.h"
 #include "net/peer/fault_list.h"
 #include "proto/live.pb-c.h"
 
@@ -38,48 +39,6 @@ struct edit {
 };
 
 /* ---- The list ---- */
-
-bool cluster_is_paused(int64_t pid)
-{
-    return pid > 0 && fault_process_is_stopped((uint32_t) pid);
-}
-
-int cluster_load_faults(const struct cluster *c, struct fault_list *list)
-{
-    list->count = 0;
-    int err = fault_list_load(c->dir, &c->cli->arena, list);
-    if (err == OK || err == ERR_NOT_FOUND) {
-        return CLI_OK;
-    }
-    return cli_fail(c->cli, CLI_LOCAL, "cannot read %s: %s; 'synod cluster heal%s' deletes it",
-                    cluster_path(c, FAULT_FILE, ""),
-                    err == ERR_IO ? strerror(errno) : "it is malformed", cluster_dir_flag(c));
-}
-
-static int save(const struct cluster *c, const struct fault_list *list)
-{
-    if (fault_list_save(list, c->dir, &c->cli->arena) != OK) {
-        return cli_fail(c->cli, CLI_LOCAL, "cannot change %s/" FAULT_FILE ": %s", c->dir,
-                        strerror(errno));
-    }
-    return CLI_OK;
-}
-
-int cluster_clear_faults(const struct cluster *c)
-{
-    return access(cluster_path(c, FAULT_FILE, ""), F_OK) != 0 ? CLI_OK
-                                                              : save(c, &(struct fault_list) {0});
-}
-
-void cluster_print_faults(const struct cluster *c, const struct fault_list *list)
-{
-    for (uint32_t i = 0; i < list->count; i++) {
-        cli_advise(c->cli, cli_format(c->cli, "fault: %s", list->at[i].text));
-    }
-    if (list->count > 0) {
-        cli_print(c->cli, "To end all faults: synod cluster heal%.3000s\n", cluster_dir_flag(c));
-    }
-}
 
 /* Runs `change` while no other command changes the faults. */
 static int with_lock(struct edit *e, const struct cli_args *args,
@@ -285,13 +244,13 @@ static int set_faults(struct edit *e, const struct cli_args *args)
                                                          : plan_nodes(e, args);
     }
     code = code != CLI_OK ? code : reach_nodes(e, "nothing was changed");
-    code = code != CLI_OK ? code : save(c, &e->list);
+    code = code != CLI_OK ? code : cluster_save_faults(c, &e->list);
     if (code != CLI_OK) {
         return code;
     }
     code = reach_nodes(e, "the fault is withdrawn");
     if (code != CLI_OK) {
-        (void) save(c, &before); /* it explains its own failure */
+        (void) cluster_save_faults(c, &before); /* it explains its own failure */
         return code;
     }
     for (const struct fault *f = e->list.at; f < e->list.at + e->list.count; f++) {
@@ -343,7 +302,7 @@ static int end_own(struct edit *e, const struct cli_args *args)
             kept.at[kept.count++] = *f;
         }
     }
-    return code != CLI_OK ? code : save(e->targets.cluster, &kept);
+    return code != CLI_OK ? code : cluster_save_faults(e->targets.cluster, &kept);
 }
 
 static bool has_own(struct edit *e)
@@ -405,14 +364,14 @@ static int run_fault(struct cli *cli, const struct cli_args *args)
     return code;
 }
 
-#define FAULT_COMMAND(count)                                                                       \
+#define FAULT_COMMAND(count, use)                                                                  \
     .group = "Faults in a local cluster", .flags = fault_flags, .flags_count = (count),            \
-    .run = run_fault
+    .local = (use), .run = run_fault
 
 const struct cli_command cli_cluster_partition = {
-    FAULT_COMMAND(2),
+    FAULT_COMMAND(2, LOCAL_CHANGES),
     .name = "cluster partition",
-    .arguments = "GROUP...",
+    CLI_WORDS("GROUP...", 1, WORDS_ANY, WORD_NODES),
     .summary = "split the nodes into groups",
     .description = "Drops all messages between the groups, and replaces an earlier partition.\n"
                    "A GROUP lists nodes with commas; those that you leave out form one more.\n"
@@ -422,9 +381,9 @@ const struct cli_command cli_cluster_partition = {
 };
 
 const struct cli_command cli_cluster_isolate = {
-    FAULT_COMMAND(2),
+    FAULT_COMMAND(2, LOCAL_CHANGES),
     .name = "cluster isolate",
-    .arguments = "NODE...",
+    CLI_WORDS("NODE...", 1, WORDS_ANY, WORD_NODES),
     .summary = "cut a node off from its peers",
     .description =
         "Drops all messages to and from each NODE. Clients still reach it.\n\n" CLUSTER_NODE_HELP,
@@ -432,9 +391,9 @@ const struct cli_command cli_cluster_isolate = {
 };
 
 const struct cli_command cli_cluster_cut = {
-    FAULT_COMMAND(3),
+    FAULT_COMMAND(3, LOCAL_CHANGES),
     .name = "cluster cut",
-    .arguments = "FROM TO",
+    CLI_WORDS("FROM TO", 2, 2, WORD_NODES),
     .summary = "cut links in one direction",
     .description =
         "Drops the messages that FROM sends to TO. Both may be lists.\n\n" CLUSTER_NODE_HELP,
@@ -442,9 +401,9 @@ const struct cli_command cli_cluster_cut = {
 };
 
 const struct cli_command cli_cluster_slow = {
-    FAULT_COMMAND(2),
+    FAULT_COMMAND(2, LOCAL_CHANGES),
     .name = "cluster slow",
-    .arguments = "NODE... DELAY",
+    CLI_WORDS("NODE... DELAY", 2, WORDS_ANY, WORD_NODES),
     .summary = "delay a node's links",
     .description =
         "Delays each message between NODE and its peers, so a round trip takes twice\n"
@@ -453,9 +412,9 @@ const struct cli_command cli_cluster_slow = {
 };
 
 const struct cli_command cli_cluster_pause = {
-    FAULT_COMMAND(2),
+    FAULT_COMMAND(2, LOCAL_CHANGES),
     .name = "cluster pause",
-    .arguments = "NODE...",
+    CLI_WORDS("NODE...", 1, WORDS_ANY, WORD_NODES),
     .summary = "freeze a node's process",
     .description =
         "Sends SIGSTOP, so the node responds to neither peers nor clients.\n\n" CLUSTER_NODE_HELP,
@@ -463,7 +422,7 @@ const struct cli_command cli_cluster_pause = {
 };
 
 const struct cli_command cli_cluster_heal = {
-    FAULT_COMMAND(1),
+    FAULT_COMMAND(1, LOCAL_HARMLESS),
     .name = "cluster heal",
     .summary = "end all faults",
     .description = "Restores all links, and resumes paused nodes. Stopped nodes stay down until\n"

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "kv/cli/cluster/cluster_targets.h"
+#include "kv/cli/commands.h"
 #include "net/peer/fault_list.h"
 
 #define LINES_DEFAULT 20
@@ -197,7 +198,8 @@ static int run_nodes(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_start = {
     .group = "Nodes and clusters",
     .name = "cluster start",
-    .arguments = "NODE...",
+    .local = LOCAL_CHANGES | LOCAL_STARTS | LOCAL_WARNS,
+    CLI_WORDS("NODE...", 1, WORDS_ANY, WORD_NODES),
     .summary = "start nodes of a local cluster",
     .description = "Returns once the nodes respond, with or without a quorum. A node that is down\n"
                    "has no role.\n\n" CLUSTER_NODE_HELP,
@@ -210,7 +212,8 @@ const struct cli_command cli_cluster_start = {
 const struct cli_command cli_cluster_stop = {
     .group = "Nodes and clusters",
     .name = "cluster stop",
-    .arguments = "NODE...",
+    .local = LOCAL_CHANGES | LOCAL_WARNS,
+    CLI_WORDS("NODE...", 1, WORDS_ANY, WORD_NODES),
     .summary = "stop nodes of a local cluster",
     .description =
         "A leader first transfers leadership, unless you give --kill.\n\n" CLUSTER_NODE_HELP,
@@ -222,7 +225,8 @@ const struct cli_command cli_cluster_stop = {
 const struct cli_command cli_cluster_restart = {
     .group = "Nodes and clusters",
     .name = "cluster restart",
-    .arguments = "[NODE...]",
+    .local = LOCAL_CHANGES | LOCAL_STARTS,
+    CLI_WORDS("[NODE...]", 0, WORDS_ANY, WORD_NODES),
     .summary = "restart nodes of a local cluster",
     .description =
         "Stops and starts one node at a time. Without NODE, it restarts all.\n\n" CLUSTER_NODE_HELP,
@@ -234,7 +238,8 @@ const struct cli_command cli_cluster_restart = {
 const struct cli_command cli_cluster_logs = {
     .group = "Nodes and clusters",
     .name = "cluster logs",
-    .arguments = "[NODE...]",
+    .local = LOCAL_HARMLESS,
+    CLI_WORDS("[NODE...]", 0, WORDS_ANY, WORD_NODES),
     .summary = "print the logs of a local cluster",
     .description =
         "Prints the end of DIR/NAME.log for each NODE, or for all nodes.\n\n" CLUSTER_NODE_HELP,
@@ -246,6 +251,7 @@ const struct cli_command cli_cluster_logs = {
 const struct cli_command cli_cluster_status = {
     .group = "Nodes and clusters",
     .name = "cluster status",
+    .local = LOCAL_HARMLESS | LOCAL_WARNS,
     .summary = "show a local cluster's nodes, processes and faults",
     .description =
         "Prints the table of 'synod status', and for each node its process, or the last\n"

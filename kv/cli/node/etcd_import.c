@@ -15,6 +15,7 @@
 #include "kv/cli/node/cli_etcd_restore.h"
 #include "kv/cli/node/etcd_member.h"
 #include "kv/cli/node/etcd_wal_dir.h"
+#include "kv/cli/node/serve_options.h"
 #include "kv/config/config.h"
 #include "kv/datadir/layout.h"
 #include "kv/datadir/node_data.h"

@@ -1,5 +1,7 @@
 /*
- * serve_options.h - turns a configuration and the flags of `synod serve` into the server's options.
+ * serve_options.h - starts a node for `synod serve` and `synod etcd`, or prepares its directory for
+ * a restore. node_start.c chooses and runs the node, and serve_options.c makes the server's
+ * options.
  */
 #ifndef SYNOD_KV_CLI_NODE_SERVE_OPTIONS_H
 #define SYNOD_KV_CLI_NODE_SERVE_OPTIONS_H
@@ -58,6 +60,35 @@ static inline bool may_found(const struct cli_args *args)
 {
     return args->values[SERVE_INIT].set || args->values[SERVE_WAIT_FOR_INIT].set;
 }
+
+extern const char *const serve_log_levels[];
+
+/* Reads the file, or finds what stands in for it, and completes the flags. Returns an exit code. */
+int serve_load(struct cli *cli, struct cli_args *args, struct serve *s);
+
+/* Sets c->self by a name or id, or if `node` is NULL, as the file says. Returns an exit code. */
+int serve_choose_node(struct cli *cli, struct config *c, const char *node);
+
+/* Runs the node until it stops. Returns an exit code. */
+int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s);
+
+/* Checks --first-revision; if it is given, it replaces *revision. Gives an exit code. */
+int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *revision);
+
+/* Restores the data directory of the member `node` of `c`, or (NULL) of a one-node store, and says
+ * so. Where `node` or `dir` is NULL, it chooses as `serve` does. `initial` is NULL, or the members
+ * for `synod etcd` (cli_etcd_restore.h). The rest is as for offline_restore. Gives an exit code. */
+int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const char *dir,
+                      const char *initial, const struct snapshot_file *file,
+                      uint64_t first_revision);
+
+/* Whether the data directory itself says which member of which cluster it is. */
+bool cli_has_member_file(const char *dir);
+
+/* Logs the notes of the input, and runs the node that etcd's flags describe. `c` is made from its
+ * settings. Returns an exit code. */
+int cli_serve_etcd(struct cli *cli, struct config *c, const struct etcd_node *node,
+                   const struct etcd_input *in);
 
 /* Fills s->options for the member s->config->self. Returns an exit code. */
 int serve_map_options(struct cli *cli, const struct cli_args *args, struct serve *s);

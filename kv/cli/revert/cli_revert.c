@@ -122,7 +122,8 @@ static int run_revert(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_revert = {
     .group = "Keys and values",
     .name = "revert",
-    .arguments = "KEY [RANGE_END]",
+    .refuses_odd_dash = true,
+    CLI_WORDS("KEY [RANGE_END]", 1, 2, WORD_TEXT),
     .summary = "roll keys back to an earlier revision",
     .description =
         "Creates, updates and deletes keys until the range is as it was. Without --yes, it only\n"

@@ -355,7 +355,8 @@ static void look(struct top_node *n)
                                            .on_done = on_look,
                                            .ctx = n};
     if (n->client == NULL && node_dial(n) != OK) {
-        node_lose(n, top_fit(n->top, buf_bytes(&n->top->cli->error), 0));
+        struct cli *cli = n->top->cli;
+        node_lose(n, cli_format(cli, "%.*s", (int) cli->error.size, (char *) cli->error.data));
     } else if (n->asked_ms == 0) {
         n->asked_ms = cli_now_ms();
         n->as_user = as_user;

@@ -63,7 +63,7 @@ static int run_export(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_export = {
     .group = "Keys and values",
     .name = "export",
-    .arguments = "[PREFIX]",
+    CLI_WORDS("[PREFIX]", 0, 1, WORD_TEXT),
     .summary = "write keys and values as JSON lines",
     .description =
         "Writes all keys, or those that start with PREFIX, as they were at one revision. Each\n"

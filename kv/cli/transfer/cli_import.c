@@ -178,7 +178,7 @@ static int run_import(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_import = {
     .group = "Keys and values",
     .name = "import",
-    .arguments = "[FILE]",
+    CLI_WORDS("[FILE]", 0, 1, WORD_FILE),
     .summary = "store the keys and values of an export",
     .description =
         "Reads the lines of 'synod export' from FILE or stdin. It writes nothing until it has\n"

@@ -1,0 +1,197 @@
+/*
+ * cluster_open.c - opens a local cluster for a command, and reads and writes its list of faults.
+ */
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/text/shell.h"
+#include "kv/cli/cluster/cluster.h"
+#include "kv/config/config_flat.h"
+#include "kv/datadir/node_dir.h"
+#include "kv/offline/migrate.h"
+#include "net/peer/fault_list.h"
+
+enum { STATUS_TIMEOUT_MS = 2000 };
+
+const char *cluster_default_dir(const struct cli *cli)
+{
+    const char *dir = cli_getenv(cli, CLUSTER_DIR_VARIABLE);
+    return dir != NULL && dir[0] != '\0' ? dir : CLUSTER_DIR_DEFAULT;
+}
+
+const char *cluster_dir_flag(const struct cluster *c)
+{
+    bool implied = strcmp(c->dir, cluster_default_dir(c->cli)) == 0;
+    return implied ? "" : cli_format(c->cli, " --dir %s", shell_word(c->dir).text);
+}
+
+int cluster_check_release(const struct cluster *c)
+{
+    const char *names[NODES_MAX];
+    const char *dirs = "";
+    uint32_t count = cluster_directories(c, names);
+    for (uint32_t i = 0; i < count; i++) {
+        const char *dir = cluster_path(c, names[i], "");
+        if (migrate_is_needed(dir)) {
+            dirs = cli_format(c->cli, "%s %s", dirs, shell_word(dir).text);
+        }
+    }
+    if (dirs[0] == '\0') {
+        return CLI_OK;
+    }
+    return cli_fail(c->cli, CLI_LOCAL,
+                    "%s has a cluster of synod 0.1.0; stop it with 'synod cluster down --dir %s', "
+                    "run 'synod migrate%s -o FILE', and then 'synod cluster up --restore FILE "
+                    "--keep-history --dir NEW-DIR'",
+                    c->dir, shell_word(c->dir).text, dirs);
+}
+
+/* Whether a user has put a file with only settings into a directory that has no cluster yet. */
+static bool is_prepared(const struct cluster *c)
+{
+    struct buf text;
+    buf_init(&text, CLUSTER_TEXT_MAX);
+    bool prepared = !node_dir_has(c->dir, "n1/key") &&
+                    config_read(cluster_path(c, "cluster", ".yaml"), &text, NULL) == OK &&
+                    config_has_only_settings(buf_bytes(&text), &c->cli->arena);
+    buf_release(&text);
+    return prepared;
+}
+
+int cluster_load(struct cluster *c)
+{
+    struct cli *cli = c->cli;
+    cli->timeout_ms = STATUS_TIMEOUT_MS;
+    int err = config_load(cluster_path(c, "cluster", ".yaml"), &c->config, &cli->error);
+    if (err != OK && err != ERR_NOT_FOUND && !is_prepared(c)) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    buf_clear(&cli->error);
+    return CLI_OK;
+}
+
+/* Clients follow $SYNOD_ENDPOINTS, so a user may believe that these commands do, too. Those that
+ * scripts have long used with any endpoints only warn. */
+static int check_endpoints(const struct cluster *c)
+{
+    struct cli *cli = c->cli;
+    const char *endpoints = cli->env->endpoints;
+    bool same = endpoints == NULL || endpoints[0] == '\0';
+    for (uint32_t i = 0; !same && i < c->config->cluster.members_count; i++) {
+        const char *port = cli_format(cli, ":%u", c->config->cluster.members[i].client.port);
+        const char *at = strstr(endpoints, port);
+        same = at != NULL && strspn(at + strlen(port), "0123456789") == 0;
+    }
+    if (same) {
+        return CLI_OK;
+    }
+    const char *text = cli_format(cli,
+                                  "this command addresses the cluster in %s, but $SYNOD_ENDPOINTS "
+                                  "names another; choose with --dir or $" CLUSTER_DIR_VARIABLE,
+                                  c->dir);
+    if ((cli->command->local & LOCAL_WARNS) == 0) {
+        return cli_fail(cli, CLI_USAGE, "%s", text);
+    }
+    cli_note("warning: %s", text);
+    return CLI_OK;
+}
+
+int cluster_open(struct cluster *c, const struct cli_value *dir)
+{
+    struct cli *cli = c->cli;
+    c->dir = dir->set ? dir->text : cluster_default_dir(cli);
+    int code = cluster_load(c);
+    if (code == CLI_OK && c->config == NULL) {
+        code = cli_fail(cli, CLI_LOCAL,
+                        "there is no cluster in %s: specify its directory with --dir, or create a "
+                        "new cluster with 'synod cluster up'",
+                        c->dir);
+    }
+    bool starts = (cli->command->local & LOCAL_STARTS) != 0;
+    code = code != CLI_OK || !starts ? code : cluster_check_release(c);
+    return code != CLI_OK || dir->set ? code : check_endpoints(c);
+}
+
+/* Gives the scheme. For a file that names its own certificates, the environment names the user's.
+ */
+static const char *use_tls(struct cluster *c)
+{
+    struct cli *cli = c->cli;
+    const char *certs = cluster_path(c, CLI_CERT_DIR, "");
+    if (c->tls || node_dir_has(certs, "ca.crt")) {
+        c->certs = certs;
+        cli->tls = cli_cert_files(cli, certs, CLI_CERT_USER, "root");
+    } else if (c->config->tls.cert[0] == '\0') {
+        cli->tls = (struct tls_files) {0};
+        return "";
+    }
+    return "https://";
+}
+
+int cluster_use_endpoints(struct cluster *c)
+{
+    struct cli *cli = c->cli;
+    cluster_read_members(c);
+    uint32_t count = c->config->cluster.members_count;
+    if (count == 0) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "the cluster has removed all nodes in %s; start the others with 'synod "
+                        "serve --data-dir DIR'",
+                        c->dir);
+    }
+    if (count > CLIENT_ENDPOINTS_MAX) {
+        return cli_fail(cli, CLI_LOCAL, "the cluster in %s has more than %d nodes", c->dir,
+                        (int) CLIENT_ENDPOINTS_MAX);
+    }
+    const char *scheme = use_tls(c);
+    for (uint32_t i = 0; i < count; i++) {
+        cli->endpoints[i] = cli_address(cli, scheme, &c->config->cluster.members[i].client);
+    }
+    cli->endpoints_count = count;
+    cli_aim(cli);
+    return CLI_OK;
+}
+
+bool cluster_is_paused(int64_t pid)
+{
+    return pid > 0 && fault_process_is_stopped((uint32_t) pid);
+}
+
+int cluster_load_faults(const struct cluster *c, struct fault_list *list)
+{
+    list->count = 0;
+    int err = fault_list_load(c->dir, &c->cli->arena, list);
+    if (err == OK || err == ERR_NOT_FOUND) {
+        return CLI_OK;
+    }
+    return cli_fail(c->cli, CLI_LOCAL, "cannot read %s: %s; 'synod cluster heal%s' deletes it",
+                    cluster_path(c, FAULT_FILE, ""),
+                    err == ERR_IO ? strerror(errno) : "it is malformed", cluster_dir_flag(c));
+}
+
+int cluster_save_faults(const struct cluster *c, const struct fault_list *list)
+{
+    if (fault_list_save(list, c->dir, &c->cli->arena) != OK) {
+        return cli_fail(c->cli, CLI_LOCAL, "cannot change %s/" FAULT_FILE ": %s", c->dir,
+                        strerror(errno));
+    }
+    return CLI_OK;
+}
+
+int cluster_clear_faults(const struct cluster *c)
+{
+    return access(cluster_path(c, FAULT_FILE, ""), F_OK) != 0
+               ? CLI_OK
+               : cluster_save_faults(c, &(struct fault_list) {0});
+}
+
+void cluster_print_faults(const struct cluster *c, const struct fault_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        cli_advise(c->cli, cli_format(c->cli, "fault: %s", list->at[i].text));
+    }
+    if (list->count > 0) {
+        cli_print(c->cli, "To end all faults: synod cluster heal%.3000s\n", cluster_dir_flag(c));
+    }
+}
