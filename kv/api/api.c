@@ -38,11 +38,20 @@ static void tallies_new(struct api *a)
     }
 }
 
+static void options_set(struct api *a, const struct api_options *options)
+{
+    a->options = *options;
+    a->options.grpc.refusals = &a->refused.wire;
+    if (options->token_ttl_us == 0) {
+        a->options.token_ttl_us = DEFAULT_TOKEN_TTL_MS * UINT64_C(1000);
+    }
+    a->options.bcrypt_cost = options->bcrypt_cost == 0 ? DEFAULT_BCRYPT_COST : options->bcrypt_cost;
+}
+
 struct api *api_new(const struct api_options *options, struct replica *replica)
 {
     struct api *a = xcalloc(1, sizeof *a);
-    a->options = *options;
-    a->options.grpc.refusals = &a->refused.wire;
+    options_set(a, options);
     a->replica = replica;
     a->next_id = 1;
     a->lost_us = UINT64_MAX;
@@ -52,10 +61,6 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     list_init(&a->dirty);
     stream_set_init(&a->streams);
     api_share_init(a);
-    if (options->token_ttl_us == 0) {
-        a->options.token_ttl_us = DEFAULT_TOKEN_TTL_MS * UINT64_C(1000);
-    }
-    a->options.bcrypt_cost = options->bcrypt_cost == 0 ? DEFAULT_BCRYPT_COST : options->bcrypt_cost;
     token_cache_init(&a->tokens, options->seed);
     password_queue_init(&a->services.passwords);
     list_init(&a->services.renewing);
@@ -70,10 +75,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
 
 void api_reload(struct api *a, const struct api_options *options)
 {
-    a->options.request_timeout_us = options->request_timeout_us;
-    a->options.slow_us = options->slow_us;
-    a->options.streams_max = options->streams_max;
-    a->options.waiting_bytes_max = options->waiting_bytes_max;
+    options_set(a, options);
     api_share_reload(a);
 }
 

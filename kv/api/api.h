@@ -166,8 +166,8 @@ struct api_connection {
 struct api *api_new(const struct api_options *options, struct replica *replica);
 void api_free(struct api *a); /* after all connections are gone */
 
-/* Takes these of the options anew, for later calls: request_timeout_us, slow_us, streams_max,
- * waiting_bytes_max. */
+/* Replaces the options, for later calls. They may differ from those of api_new only in settings
+ * that reload. */
 void api_reload(struct api *a, const struct api_options *options);
 
 /* Whether reads and writes can be served here: by this node, which hears a quorum, or by the one

@@ -19,11 +19,14 @@
 #include "kv/config/config_flat.h"
 #include "kv/config/config_internal.h"
 
-#define NUMBER_ROW(section, key, type, min, max, number, help)                                     \
-    {#section, #key, type, min, max, number, NULL, help},
-#define BOOL_ROW(section, key, number, help)                                                       \
-    {#section, #key, CONFIG_BOOL, 0, 1, number, NULL, help},
-#define TEXT_ROW(section, key, text, help) {#section, #key, CONFIG_TEXT, 0, 0, 0, text, help},
+#define AT_START false
+#define RELOADS true
+#define NUMBER_ROW(section, key, type, min, max, number, when, where, help)                        \
+    {#section, #key, type, when, min, max, number, NULL, help},
+#define BOOL_ROW(section, key, number, when, where, help)                                          \
+    {#section, #key, CONFIG_BOOL, when, 0, 1, number, NULL, help},
+#define TEXT_ROW(section, key, text, when, where, help)                                            \
+    {#section, #key, CONFIG_TEXT, when, 0, 0, 0, text, help},
 
 static const struct config_key KEYS[] = {CONFIG_KEYS(NUMBER_ROW, BOOL_ROW, TEXT_ROW)};
 
@@ -33,10 +36,6 @@ static const struct config_key KEYS[] = {CONFIG_KEYS(NUMBER_ROW, BOOL_ROW, TEXT_
 static const size_t OFFSETS[] = {CONFIG_KEYS(OFFSET, OFFSET, OFFSET)};
 
 STATIC_ASSERT(ARRAY_SIZE(KEYS) == ARRAY_SIZE(OFFSETS), "every key has its field");
-
-#define RELOADED_OFFSET(field) offsetof(struct config, field),
-
-static const size_t RELOADED[] = {CONFIG_RELOADED_KEYS(RELOADED_OFFSET)};
 
 enum {
     KEYS_COUNT = CONFIG_KEYS_COUNT,
@@ -83,6 +82,12 @@ uint64_t config_number(const struct config *c, uint32_t row)
     ASSERT(KEYS[row].type != CONFIG_TEXT);
     const void *field = (const char *) c + OFFSETS[row];
     return KEYS[row].type == CONFIG_BOOL ? *(const bool *) field : *(const uint64_t *) field;
+}
+
+const char *config_text(const struct config *c, uint32_t row)
+{
+    ASSERT(KEYS[row].type == CONFIG_TEXT);
+    return *(const char *const *) (const void *) ((const char *) c + OFFSETS[row]);
 }
 
 static void defaults_set(struct config *c)
@@ -235,6 +240,20 @@ int config_load_joined(const char *path, struct config **ret_config, struct buf 
                         : parse(bytes_str("node: {}"), "the defaults", true, ret_config, error);
 }
 
+int config_set_only_member(struct config *c, const char *member, struct buf *error)
+{
+    const struct config_source s = {.file = "the flags", .error = error};
+    const char *text = text_in(&c->arena, "{cluster: {members: [%s]}}", member);
+    const struct config_item *items;
+    uint32_t count;
+    ASSERT(c->cluster.members_count == 0);
+    c->alone = true;
+    int rc = config_yaml_read(&s, bytes_str(text), &c->arena, &items, &count);
+    rc = rc != OK ? rc : config_items_set(&s, c, items, count);
+    rc = rc != OK ? rc : config_check(&s, c);
+    return rc != OK ? rc : config_self_set(c, &c->cluster.members[0], error);
+}
+
 void config_free(struct config *c)
 {
     if (c != NULL) {
@@ -245,21 +264,11 @@ void config_free(struct config *c)
 
 /* ---- reloading ---- */
 
-static bool reloads(uint32_t row)
-{
-    for (size_t i = 0; i < ARRAY_SIZE(RELOADED); i++) {
-        if (RELOADED[i] == OFFSETS[row]) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* As a person would write it. */
 static const char *value_text(const struct config *c, uint32_t row, char room[32])
 {
     return KEYS[row].type == CONFIG_TEXT
-               ? *(const char *const *) (const void *) ((const char *) c + OFFSETS[row])
+               ? config_text(c, row)
                : config_value_format(KEYS[row].type, config_number(c, row), room);
 }
 
@@ -312,7 +321,7 @@ static void row_reload(struct config *c, const struct config *next, uint32_t row
     (void) snprintf(d->what, sizeof d->what, "%sfrom %.80s to %.80s", name + 1,
                     from[0] == '\0' ? "\"\"" : from, to[0] == '\0' ? "\"\"" : to);
     /* A path that comes or goes turns TLS, or the check of clients, on or off. */
-    bool may = reloads(row) && from[0] != '\0' && to[0] != '\0';
+    bool may = k->reloads && from[0] != '\0' && to[0] != '\0';
     d->fate = strstr(flagged, name) != NULL        ? CONFIG_FLAG
               : strcmp(k->section, "cluster") == 0 ? CONFIG_FOUNDING
               : may                                ? CONFIG_TAKEN
@@ -353,7 +362,7 @@ int config_reload(struct config *c, struct bytes text, const struct config_liste
         *c = before;
     }
     for (uint32_t i = 0; rc == OK && i < KEYS_COUNT; i++) {
-        c->lines[i] = reloads(i) ? next->lines[i] : c->lines[i]; /* whether it is a default */
+        c->lines[i] = KEYS[i].reloads ? next->lines[i] : c->lines[i]; /* whether it is a default */
         if (differences[i].what[0] != '\0') {
             listener->hear(listener->ctx, differences[i].fate, differences[i].what);
         }
@@ -361,7 +370,7 @@ int config_reload(struct config *c, struct bytes text, const struct config_liste
     if (rc == OK) {
         priority_reload(c, next, listener);
     }
-    if (rc == OK && members_differ(c, next)) {
+    if (rc == OK && !(c->alone && next->cluster.members_count == 0) && members_differ(c, next)) {
         listener->hear(listener->ctx, CONFIG_RESTART, "cluster.members");
     }
     ERR_IGNORE(config_self_set(next, c->self, NULL)); /* only for its warnings about paths */
@@ -409,7 +418,7 @@ static int help_row(uint32_t row, struct buf *out)
                         config_value_format(k->type, k->max, max)); /* it fits */
     }
     return buf_printf(out, "  %s: %-*s # %s%s%s\n", k->key, (int) (36 - strlen(k->key)), value,
-                      k->help, range, reloads(row) ? " (reloads)" : "");
+                      k->help, range, k->reloads ? " (reloads)" : "");
 }
 
 const char *config_settings(const struct config *c, struct arena *a)

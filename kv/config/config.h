@@ -6,7 +6,7 @@
  * ranges and defaults are in config_keys.h. What is read is immutable but for config_set_node and
  * config_reload.
  *
- * Not here: what the values are used for (kv/server/server.h takes them from a main).
+ * Not here: what the values are used for (config_apply.h passes them on).
  */
 #ifndef SYNOD_KV_CONFIG_CONFIG_H
 #define SYNOD_KV_CONFIG_CONFIG_H
@@ -36,6 +36,7 @@ struct config_key {
     const char *section;
     const char *key;
     enum config_type type;
+    bool reloads;
     uint64_t min;
     uint64_t max;
     uint64_t number;  /* default */
@@ -69,9 +70,9 @@ struct config_warning {
     const char *text;  /* one line, with advice */
 };
 
-#define CONFIG_NUMBER_FIELD(section, key, type, min, max, number, help) uint64_t key;
-#define CONFIG_BOOL_FIELD(section, key, number, help) bool key;
-#define CONFIG_TEXT_FIELD(section, key, text, help) const char *key;
+#define CONFIG_NUMBER_FIELD(section, key, ...) uint64_t key;
+#define CONFIG_BOOL_FIELD(section, key, ...) bool key;
+#define CONFIG_TEXT_FIELD(section, key, ...) const char *key;
 
 /* All strings live as long as the configuration. */
 struct config {
@@ -122,6 +123,7 @@ struct config {
     const char *tls_peer_client_key;
 
     bool joined;      /* of config_load_joined */
+    bool alone;       /* its member comes from config_set_only_member */
     bool translated;  /* of config_parse_translated */
     const char *file; /* name in error messages */
     uint32_t *lines;  /* of each key in the file, as in config_key_at; 0: the default holds */
@@ -171,7 +173,7 @@ struct config_listener {
 };
 
 /*
- * Takes the CONFIG_RELOADED_KEYS and the node's own priority from `text`, the new contents of the
+ * Takes the keys that reload and the node's own priority from `text`, the new contents of the
  * file of a chosen node. So `c` remains what the node runs with, and strings from it stay valid.
  * Then tells of each difference.
  * Errors: ERR_INVALID (as config_parse; or the new values do not fit those that must stay). Then
@@ -192,6 +194,10 @@ MUST_USE int config_set_node(struct config *c, uint32_t id, struct buf *error);
 /* The same for a node that the file does not list: `self` has this name (borrowed), id 0 and no
  * addresses. Errors: ERR_INVALID (a placeholder). */
 MUST_USE int config_set_unlisted(struct config *c, const char *name, struct buf *error);
+
+/* Gives a configuration without members the one member of a new one-node store, and chooses it.
+ * `member` is YAML, as in cluster.members. Errors: ERR_INVALID. */
+MUST_USE int config_set_only_member(struct config *c, const char *member, struct buf *error);
 
 /* The member with this id, or NULL. */
 const struct config_member *config_find_member(const struct config *c, uint32_t id);

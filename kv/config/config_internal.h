@@ -116,6 +116,9 @@ uint32_t config_key_find(const char *section, const char *key);
 /* The number or flag at a row. */
 uint64_t config_number(const struct config *c, uint32_t row);
 
+/* The text at a row. */
+const char *config_text(const struct config *c, uint32_t row);
+
 /* These set the value at a row. The text must live as long as `c`. */
 void config_number_set(struct config *c, uint32_t row, uint64_t number);
 void config_text_set(struct config *c, uint32_t row, const char *text);

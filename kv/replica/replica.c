@@ -360,15 +360,16 @@ void replica_free(struct replica *r)
 
 void replica_reload(struct replica *r, const struct replica_options *options)
 {
-    struct replica_options *o = &r->ctx.options;
-    o->call_bytes_max = options->call_bytes_max;
-    o->apply_lag_max = options->apply_lag_max;
-    o->snapshot_rate = options->snapshot_rate;
-    o->space.quota_bytes = options->space.quota_bytes;
-    o->memory_limit = options->memory_limit;
-    o->compaction = options->compaction;
-    o->priority = options->priority;
+    const struct consensus_options consensus = r->ctx.options.consensus;
+    ASSERT(options->incarnation == r->ctx.options.incarnation);
+    r->ctx.options = *options;
+    r->ctx.options.consensus = consensus;
     compactor_reload(&r->compactor);
+}
+
+const struct replica_options *replica_current_options(const struct replica *r)
+{
+    return &r->ctx.options;
 }
 
 void replica_stop(struct replica *r)

@@ -124,9 +124,10 @@ MUST_USE int replica_new(const struct replica_options *options, struct logstore_
                          struct state *state, struct replica **ret_replica);
 void replica_free(struct replica *r);
 
-/* Takes these of the options anew, at any time: call_bytes_max, apply_lag_max, snapshot_rate,
- * space.quota_bytes, compaction and priority. Calls that were taken stay. */
+/* Replaces the options, at any time. They may differ from those of replica_new only in settings
+ * that reload. The engine, the state and the watch hub keep theirs. Calls that were taken stay. */
 void replica_reload(struct replica *r, const struct replica_options *options);
+const struct replica_options *replica_current_options(const struct replica *r);
 
 /* Time; first in every turn. */
 void replica_tick(struct replica *r, uint64_t now_us);
@@ -545,6 +546,7 @@ struct replica_status {
     uint64_t link_hand_overs;     /* begun since the start, because of this node's links */
     const char *link_trouble;     /* what caused the last of those, as a static text; or NULL */
     uint64_t stuck_us;            /* for how long writes have been stuck (write_monitor.h), or 0 */
+    bool reconnected;             /* they are stuck from an outage that has just ended */
     uint32_t peers_count;
     struct replica_peer_status peers[NODES_MAX];
 };

@@ -297,19 +297,6 @@ static int share_files(struct server *s, struct error *error)
     return OK;
 }
 
-void server_take_options(struct server *s)
-{
-    server_tls_move(s->process->tls, &s->options->tls);
-    server_tls_move(s->process->peer_tls, &s->options->peer_tls);
-    if (server_serving(s)) { /* else the start reads them */
-        const struct replica_options replica = datadir_replica_options(&s->dir);
-        replica_reload(s->context.replica, &replica);
-        api_reload(s->api, &s->options->api);
-        scrubber_plan(&s->scrubber);
-        ERR_IGNORE(share_files(s, NULL)); /* it has worked at the start */
-    }
-}
-
 /* A command that lacks a flag must not open the port to everybody. */
 static int keep_tls(struct server *s, struct error *error)
 {
@@ -366,16 +353,9 @@ static const struct fault_list *faults(void *ctx)
     return filter == NULL ? NULL : fault_filter_refresh(filter);
 }
 
-static int start(struct server *s, struct error *error)
+static struct api_options complete_api_options(struct server *s)
 {
     struct api_options api = s->options->api;
-    int err = share_files(s, error);
-    err = err != OK ? err : server_open(s, error);
-    err = err != OK ? err : keep_tls(s, error);
-    if (err != OK) {
-        return err;
-    }
-    scrubber_init(&s->scrubber, &s->context);
     api.seed = s->options->transport.seed + s->dir.data.id + (s->dir.data.incarnation << 32);
     api.figures = server_figures;
     api.metrics = server_metrics;
@@ -385,6 +365,33 @@ static int start(struct server *s, struct error *error)
     api.faults = faults;
     api.wall_us = server_wall_us;
     api.ctx = s;
+    return api;
+}
+
+void server_take_options(struct server *s)
+{
+    server_tls_move(s->process->tls, &s->options->tls);
+    server_tls_move(s->process->peer_tls, &s->options->peer_tls);
+    if (server_serving(s)) { /* else the start reads them */
+        const struct replica_options replica = server_replica_options(s);
+        const struct api_options api = complete_api_options(s);
+        replica_reload(s->context.replica, &replica);
+        api_reload(s->api, &api);
+        scrubber_plan(&s->scrubber);
+        ERR_IGNORE(share_files(s, NULL)); /* it has worked at the start */
+    }
+}
+
+static int start(struct server *s, struct error *error)
+{
+    int err = share_files(s, error);
+    err = err != OK ? err : server_open(s, error);
+    err = err != OK ? err : keep_tls(s, error);
+    if (err != OK) {
+        return err;
+    }
+    scrubber_init(&s->scrubber, &s->context);
+    const struct api_options api = complete_api_options(s);
     s->api = api_new(&api, s->context.replica);
     const struct worker_options passwords = {.name = "synod-password",
                                              .queue_max = 1,

@@ -27,9 +27,8 @@ struct server_reload_options {
     const char *path; /* of the file; NULL: there is none */
     /* Reads it, on a thread that may outlive server_run. A failure has a line in `error`. */
     int (*read)(const char *path, struct buf *text, struct buf *error);
-    /* Changes the server_options by that text, on the loop: what replica_reload and api_reload
-     * take, the paths of `tls` and `peer_tls`, connections_max, handshakes_max, grace_us and the
-     * scrubbing. A failure changes nothing, and has a line in `error`. */
+    /* Changes the server_options by that text, on the loop. A failure changes nothing, and has a
+     * line in `error`. */
     int (*take)(void *ctx, struct bytes text, struct buf *error);
     void *ctx;
 };

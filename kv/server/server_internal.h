@@ -90,6 +90,8 @@ void server_reload_stop(struct server *s);
 
 /* server_open.c. Opens the prepared directory, makes the replica, and finds where to listen. */
 MUST_USE int server_open(struct server *s, struct error *error);
+/* Returns the replica's options, completed from the open directory. */
+struct replica_options server_replica_options(struct server *s);
 
 /* Functions that wait before the node serves run the loop. A signal ends them with ERR_CLOSED. */
 

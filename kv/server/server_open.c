@@ -11,10 +11,9 @@
 #include "kv/disk/store_kind.h"
 #include "kv/server/server_internal.h"
 
-static int make_replica(struct server *s, struct error *error)
+struct replica_options server_replica_options(struct server *s)
 {
     struct replica_options options = datadir_replica_options(&s->dir);
-    int err;
     options.name = logstore_identity(s->dir.data.log)->name;
     options.engine = engine_by_id(logstore_identity(s->dir.data.log)->engine);
     options.key = s->dir.data.key;
@@ -25,6 +24,13 @@ static int make_replica(struct server *s, struct error *error)
     options.consensus.self = s->dir.data.id;
     options.consensus.signer = datadir_signer(s->dir.key);
     options.incarnation = s->dir.data.incarnation;
+    return options;
+}
+
+static int make_replica(struct server *s, struct error *error)
+{
+    struct replica_options options = server_replica_options(s);
+    int err;
     if (s->options->trace_path != NULL) {
         err = trace_json_new(s->options->trace_path, &s->trace, error);
         if (err != OK) {

@@ -86,12 +86,11 @@ static bool transfer(struct sim *sim, uint32_t to)
 /* By turns: limits of its own, which are mostly low, and those of the scenario. */
 static bool reload(struct sim *sim, struct node *n)
 {
-    struct replica_options o;
     struct rng *rng = &sim->fault_rng;
     if (n->replica == NULL || n->paused_until_us > sim->now_us) {
         return false;
     }
-    replica_options_init(&o);
+    struct replica_options o = *replica_current_options(n->replica);
     scenario_replica_options(sim->scenario, &o);
     o.priority = sim->scenario->priorities[n->number];
     n->limited = !n->limited;

@@ -62,6 +62,23 @@ def test_a_store_without_a_file_keeps_its_keys_and_grows():
         said(run(SYNOD, "cluster", "up", cwd=c.dir), LOCAL, "data directory of one node")
 
 
+def test_a_file_of_settings_counts_from_the_first_start_of_one_node():
+    with Cluster(nodes=1) as c:
+        settings = Path(c.dir, "settings.yaml")
+        settings.write_text("storage.log: leveldb\nnode.data_dir: unmounted\n")
+        command = "serve", "--config", str(settings), *addresses(c[1])
+        said(run(SYNOD, *command, cwd=c.dir), LOCAL, "unmounted has no data")
+        for quota in 1, 2:
+            settings.write_text("storage.log: leveldb\n")
+            launch(c[1], *command)
+            c.wait_ready(1)
+            settings.write_text(f"storage.log: leveldb\nlimits.quota_bytes: {quota}GiB\n")
+            c[1].signal(signal.SIGHUP)
+            wait_for(lambda: c[1].metric("etcd_server_quota_backend_bytes") == quota << 30, "the new quota")
+            assert c[1].stop() == OK and "cluster.members" not in c[1].log()
+        assert Path(c.dir, "synod-data/log/CURRENT").exists()
+
+
 def test_a_folder_that_exists_gets_no_new_store_unasked():
     with Cluster(nodes=1) as c:
         folder, serve = Path(c.dir, "synod-data"), ["serve", *addresses(c[1])]

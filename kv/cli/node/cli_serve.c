@@ -9,6 +9,7 @@
 #include "consensus/member_urls.h"
 #include "kv/cli/node/cli_review.h"
 #include "kv/cli/node/serve_options.h"
+#include "kv/config/config_apply.h"
 #include "net/address.h"
 
 static const char *const formats[] = {"text", "json", NULL};
@@ -82,6 +83,7 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
     for (uint32_t i = 0; i < (all ? c->cluster.members_count : 1); i++) {
         code =
             code != CLI_OK || !all ? code : serve_choose_node(cli, c, c->cluster.members[i].name);
+        config_apply_reloaded(c, o);
         serve_map_tls(cli, c, args, o);
         code = code != CLI_OK ? code : review_tls(&r, c->self, o);
     }
@@ -116,11 +118,6 @@ static int read_join(struct cli *cli, const struct cli_args *args, struct serve 
                             "on all addresses, give --listen-%s %.80s",
                             serve_flags[i].name, serve_flags[i].name, v[i].text);
         }
-    }
-    if (!v[SERVE_JOIN].set && v[SERVE_CONFIG].set && given > 0) {
-        return cli_fail(cli, CLI_USAGE,
-                        "with --config, --name, --peer and --client need --join; "
-                        "--node chooses a member of a file");
     }
     const char *name = v[SERVE_NAME].text;
     if (v[SERVE_NAME].set &&
@@ -171,7 +168,8 @@ const struct cli_command cli_serve = {
     .description =
         "Without a file, this runs a one-node store in ./" CLUSTER_DIR_DEFAULT ", at\n"
         "" ENDPOINT_DEFAULT ". The store is created only if that directory does not exist or\n"
-        "holds only an empty 'log', or with --init. You can grow it with 'synod member add'.\n\n"
+        "holds only an empty 'log', or with --init. You can grow it with 'synod member add'.\n"
+        "A file that lists no members gives that store its settings.\n\n"
         "On SIGINT or SIGTERM the node transfers leadership, finishes in-flight requests and\n"
         "exits; a second signal stops it immediately. One configuration file describes the\n"
         "whole cluster and is the same on all nodes. SIGHUP reloads it; --help-config shows\n"

@@ -18,6 +18,7 @@
 #include "kv/cli/node/serve_options.h"
 #include "kv/config/config.h"
 #include "kv/config/etcd/etcd_node.h"
+#include "kv/config/config_apply.h"
 #include "kv/config/memory_limit.h"
 #include "kv/datadir/layout.h"
 #include "kv/datadir/node_dir.h"
@@ -178,16 +179,14 @@ static int reload(void *ctx, struct bytes text, struct buf *error)
         DIAG_INFO("reload: %s matches the running settings", c->file);
     }
     set_log(c, s->args);
-    const struct config fitted = memory_limit_fit(c, s->options.memory_limit);
-    serve_map_reloaded(&fitted, &s->options);
+    struct tls_files from_flag = s->options.tls;
+    config_apply_reloaded(c, &s->options);
+    if (s->args->values[SERVE_TLS_DIR].set) {
+        from_flag.crl = c->tls_crl;
+        s->options.tls = from_flag;
+    }
     arena_reset(&s->cli->scratch);
     s->options.settings = config_settings(c, &s->cli->scratch);
-    s->options.peer_tls = serve_peer_files(c);
-    if (!s->args->values[SERVE_TLS_DIR].set) {
-        s->options.tls =
-            (struct tls_files){.cert = c->tls_cert, .key = c->tls_key, .ca = c->tls_ca};
-    }
-    s->options.tls.crl = c->tls_crl;
     return err;
 }
 
@@ -255,14 +254,15 @@ int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s)
     return cli_fail(cli, code, "node %s: %s", s->options.self.name, error_line(&cli->failure).text);
 }
 
-/* The file that a one-node store would have. */
+/* Adds the member of a new one-node store to the settings, or to the defaults if there are none. */
 static int load_alone(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
-    const char *text =
-        cli_format(cli, "{cluster: {members: [{id: 1, name: '%s', peer: '%s', client: '%s'}]}}",
+    const char *member =
+        cli_format(cli, "{id: 1, name: '%s', peer: '%s', client: '%s'}",
                    text_or(args, SERVE_NAME, "n1"), text_or(args, SERVE_PEER, "127.0.0.1:2380"),
                    text_or(args, SERVE_CLIENT, ENDPOINT_DEFAULT));
-    return config_parse(bytes_str(text), "the flags", &s->config, &cli->error);
+    const int err = s->config != NULL ? OK : config_load_joined(NULL, &s->config, &cli->error);
+    return err != OK ? err : config_set_only_member(s->config, member, &cli->error);
 }
 
 int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const char *dir,
@@ -354,6 +354,13 @@ static int admit_alone(struct cli *cli, const struct cli_args *args, const char 
     if (absent || may_found(args)) {
         return CLI_OK;
     }
+    if (args->values[SERVE_CONFIG].set) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "%s: cluster.members is missing, and %s has no data; list the members, "
+                        "correct the path or mount its disk; for a new one-node store, give --init "
+                        "once",
+                        args->values[SERVE_CONFIG].text, dir);
+    }
     if (node_dir_has(dir, "member/snap/db")) {
         int code = etcd_member_refuse(cli, dir, NULL);
         return args->values[SERVE_DATA_DIR].set ? CLI_USAGE : code;
@@ -366,6 +373,33 @@ static int admit_alone(struct cli *cli, const struct cli_args *args, const char 
                     dir);
 }
 
+/* Finds the directory of a node that neither joins nor is listed in a file, and makes the node a
+ * one-node store if the directory is new. Only the default directory needs no --init for that. */
+static int load_unlisted(struct cli *cli, struct cli_args *args, struct serve *s)
+{
+    struct config *c = s->config;
+    const char *dir = args->values[SERVE_DATA_DIR].text;
+    if (dir == NULL && strcmp(c->node.data_dir, DEFAULT_DATA_DIR) != 0) {
+        if (config_set_unlisted(c, text_or(args, SERVE_NAME, "n1"), &cli->error) != OK) {
+            return cli_fail_error(cli, CLI_LOCAL);
+        }
+        c->self = NULL; /* The directory knows best which member this is. */
+        dir = layout_find(&cli->arena, c->data_dir);
+    }
+    const bool usual =
+        dir == NULL || (args->values[SERVE_CONFIG].set && strcmp(dir, CLUSTER_DIR_DEFAULT) == 0);
+    s->options.unasked = usual && !may_found(args) && is_new(CLUSTER_DIR_DEFAULT);
+    /* A named directory that has lost its card may be that of any member. */
+    const bool alone = usual || may_found(args) || node_dir_has(dir, RESTORED_ALONE);
+    dir = dir == NULL ? layout_find(&cli->arena, CLUSTER_DIR_DEFAULT) : dir;
+    const int code = admit_alone(cli, args, dir, s->options.unasked);
+    args->values[SERVE_DATA_DIR] = (struct cli_value){.set = true, .text = dir};
+    if (code != CLI_OK || !alone || cli_has_member_file(dir)) {
+        return code;
+    }
+    return load_alone(cli, args, s) == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
+}
+
 int serve_load(struct cli *cli, struct cli_args *args, struct serve *s)
 {
     struct cli_value *v = args->values;
@@ -374,27 +408,28 @@ int serve_load(struct cli *cli, struct cli_args *args, struct serve *s)
         v[SERVE_DATA_DIR].text = layout_find(&cli->arena, v[SERVE_DATA_DIR].text);
     }
     const char *dir = v[SERVE_DATA_DIR].text;
-    bool alone = false;
     if (path == NULL && (v[SERVE_CHECK].set || v[SERVE_NODE].set)) {
         return cli_fail(cli, CLI_USAGE,
                         "--config FILE is required for --node and --check; ready-made files are in "
                         "cluster-configs/");
     }
-    if (path == NULL && !v[SERVE_JOIN].set) {
-        s->options.unasked = dir == NULL && !may_found(args) && is_new(CLUSTER_DIR_DEFAULT);
-        /* A named directory that has lost its card may be that of any member. */
-        alone = dir == NULL || may_found(args) || node_dir_has(dir, RESTORED_ALONE);
-        dir = dir == NULL ? layout_find(&cli->arena, CLUSTER_DIR_DEFAULT) : dir;
-        int code = admit_alone(cli, args, dir, s->options.unasked);
-        if (code != CLI_OK) {
-            return code;
-        }
-        v[SERVE_DATA_DIR] = (struct cli_value){.set = true, .text = dir};
+    const bool used = dir != NULL && cli_has_member_file(dir);
+    const bool joined = !v[SERVE_CHECK].set && (used || v[SERVE_JOIN].set);
+    const bool listed = !joined && (v[SERVE_CHECK].set || v[SERVE_NODE].set);
+    if ((listed ? config_load : config_load_joined)(path, &s->config, &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
     }
-    bool used = dir != NULL && cli_has_member_file(dir);
-    bool joined = !v[SERVE_CHECK].set && (used || v[SERVE_JOIN].set || path == NULL);
-    int err = alone && !used
-                  ? load_alone(cli, args, s)
-                  : (joined ? config_load_joined : config_load)(path, &s->config, &cli->error);
-    return err == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
+    if (v[SERVE_JOIN].set) {
+        return CLI_OK;
+    }
+    if (s->config->cluster.members_count == 0) {
+        return load_unlisted(cli, args, s);
+    }
+    s->config->joined = joined;
+    if (v[SERVE_NAME].set || v[SERVE_PEER].set || v[SERVE_CLIENT].set) {
+        return cli_fail(cli, CLI_USAGE,
+                        "with --config, --name, --peer and --client need --join; "
+                        "--node chooses a member of a file");
+    }
+    return CLI_OK;
 }

@@ -9,8 +9,7 @@
 #include "base/mem.h"
 #include "base/text/url.h"
 #include "consensus/member_urls.h"
-#include "kv/admission/budget.h"
-#include "kv/config/memory_limit.h"
+#include "kv/config/config_apply.h"
 #include "kv/datadir/layout.h"
 #include "kv/datadir/node_dir.h"
 
@@ -58,130 +57,6 @@ static int map_cluster(struct cli *cli, struct serve *s)
     return CLI_OK;
 }
 
-static void map_timing(const struct config *c, struct server_options *o)
-{
-    struct consensus_options *consensus = &o->replica.consensus;
-    consensus->election_us = c->timing.election_ms * 1000;
-    consensus->election_spread_us = c->timing.election_spread_ms * 1000;
-    consensus->candidate_us = c->timing.candidate_ms * 1000;
-    consensus->candidate_spread_us = c->timing.candidate_spread_ms * 1000;
-    consensus->heartbeat_us = c->timing.heartbeat_ms != 0
-                                  ? c->timing.heartbeat_ms * 1000
-                                  : consensus->election_us / DEFAULT_HEARTBEATS_PER_ELECTION;
-    consensus->resend_us = c->timing.resend_ms * 1000;
-    consensus->backoff_min_us = c->timing.backoff_min_ms * 1000;
-    consensus->backoff_max_us = c->timing.backoff_max_ms * 1000;
-    consensus->disk_stuck_us = c->timing.disk_stuck_ms * 1000;
-    o->replica.retry_us = c->timing.retry_ms * 1000;
-    o->replica.read_retry_us = c->timing.read_retry_ms * 1000;
-    o->replica.gossip_us = c->timing.gossip_ms * 1000;
-    o->replica.flush_us = c->storage.flush_ms * 1000;
-    o->replica.watch.progress_us = c->timing.watch_progress_ms * 1000;
-    o->api.election_us = c->timing.election_ms * 1000;
-    o->transport.reconnect_min_ms = c->timing.reconnect_min_ms;
-    o->transport.reconnect_max_ms = c->timing.reconnect_max_ms;
-    o->transport.connect_timeout_ms = c->timing.connect_timeout_ms;
-    o->transport.handshake_timeout_ms = c->timing.handshake_timeout_ms;
-}
-
-static void map_access(const struct config *c, struct api_options *o)
-{
-    o->without_gateway = !c->node.gateway;
-    o->token_ttl_us = c->auth.token_ttl_ms * 1000;
-    o->without_token_renewal = !c->auth.token_renewal;
-    o->bcrypt_cost = (uint32_t) c->auth.bcrypt_cost;
-}
-
-/* The configuration has checked that each fits. */
-static void map_limits(const struct config *c, struct server_options *o)
-{
-    struct replica_options *r = &o->replica;
-    r->consensus.pre_vote = c->consensus.pre_vote;
-    r->consensus.check_quorum = c->consensus.check_quorum;
-    r->replace_slow_leader = c->consensus.replace_slow_leader;
-    r->consensus.quorum_connected = c->consensus.quorum_connected;
-    r->consensus.candidate_backoff = c->consensus.candidate_backoff;
-    r->consensus.message_bytes_max = (uint32_t) c->limits.message_bytes_max;
-    r->consensus.inflight_max = (uint32_t) c->limits.inflight_max;
-    r->consensus.reads_max = (uint32_t) c->limits.reads_max;
-    r->log_memory_max = c->limits.log_memory_bytes;
-    r->log_slots_max = c->limits.log_slots_max;
-    r->batch_bytes_max = (uint32_t) c->limits.batch_bytes_max;
-    r->batch_commands_max = (uint32_t) c->limits.batch_commands_max;
-    r->calls_max = (uint32_t) c->limits.calls_max;
-    r->unwritten_max = c->limits.state_unwritten_bytes_max;
-    r->trim_keep = c->limits.log_keep_entries;
-    r->trim_keep_bytes = c->limits.log_keep_bytes;
-    r->flush_operations = (uint32_t) c->storage.flush_operations;
-    r->flush_bytes = c->storage.flush_bytes;
-    r->state.cache_bytes_max = c->limits.values_cache_bytes;
-    r->state.sessions_max = (uint32_t) c->limits.sessions_max;
-    r->watch.watchers_max = (uint32_t) c->limits.watchers_max;
-    r->state.answer_bytes_max = c->limits.response_bytes_max;
-    r->results_bytes_max = budget_plan(c->limits.clients_bytes_max).results;
-    r->watch.stream_bytes_max = c->limits.watch_buffer_bytes;
-    r->watch.bytes_max = budget_plan(c->limits.clients_bytes_max).events;
-    r->watch.fragment_bytes = REPLICA_FRAGMENT_BYTES(c->limits.request_bytes_max);
-    r->leases_max = (uint32_t) c->limits.leases_max;
-    o->api.waiting_max = r->calls_max;
-    o->api.watchers_max = (uint32_t) c->limits.watchers_max;
-    o->api.renewals_max = (r->calls_max + 1) / 2;
-    o->api.txn_ops_max = (uint32_t) c->limits.txn_ops_max;
-    o->api.request_bytes_max = (uint32_t) c->limits.request_bytes_max;
-    o->api.response_bytes_max = c->limits.response_bytes_max;
-    o->api.grpc.message_max = (uint32_t) c->limits.receive_bytes_max;
-    o->api.grpc.streams_max = (uint32_t) c->limits.streams_max;
-    o->api.grpc.headers_max = (uint32_t) c->limits.headers_bytes_max;
-    o->api.grpc.output_max = c->limits.clients_bytes_max;
-    o->api.bytes_max = c->limits.clients_bytes_max;
-    o->api.grpc.window = (uint32_t) c->limits.window_bytes;
-    o->transport.queue_bytes_max = c->limits.peer_queue_bytes_max;
-    o->transport.queue_frames_max = (uint32_t) c->limits.peer_queue_frames_max;
-    o->transport.frame_size_max = (uint32_t) c->limits.frame_bytes_max;
-}
-
-/* Returns datadir_options.space_defaults: the limits that the file leaves to the node. */
-static uint32_t space_defaults(const struct config *c)
-{
-    static const char *const keys[SPACE_LIMITS] = {
-        [SPACE_LOG_KEEP] = "log_keep_bytes",
-        [SPACE_CALLS] = "call_bytes_max",
-        [SPACE_UNWRITTEN] = "state_unwritten_bytes_max",
-        [SPACE_STATE_BUFFER] = "state_write_buffer_bytes",
-    };
-    uint32_t defaults = 0;
-    for (uint32_t row = 0; config_key_at(row) != NULL; row++) {
-        for (uint32_t i = 0; i < SPACE_LIMITS && c->lines[row] == 0; i++) {
-            defaults |= strcmp(config_key_at(row)->key, keys[i]) == 0 ? 1U << i : 0;
-        }
-    }
-    return defaults;
-}
-
-void serve_map_reloaded(const struct config *c, struct server_options *o)
-{
-    struct replica_options *r = &o->replica;
-    o->api.request_timeout_us = c->timing.request_timeout_ms * 1000;
-    o->api.slow_us = c->timing.slow_request_ms * 1000;
-    o->api.waiting_bytes_max = c->limits.call_bytes_max;
-    o->api.streams_max = (uint32_t) c->limits.node_streams_max;
-    o->connections_max = (uint32_t) c->limits.connections_max;
-    o->grace_us = c->timing.grace_ms * 1000;
-    o->handshakes_max = (uint32_t) c->limits.handshakes_max;
-    o->scrub_pause_us = c->storage.scrub_pause_ms * 1000;
-    o->scrub_rate = c->storage.scrub_bytes_per_second;
-    o->dir.space_defaults = space_defaults(c);
-    r->apply_lag_max = c->limits.apply_lag_max;
-    r->call_bytes_max = c->limits.call_bytes_max;
-    r->compaction.interval_us = c->timing.compaction_ms * 1000;
-    r->compaction.keep_revisions = c->limits.history_keep_revisions;
-    r->compaction.keep_us = c->limits.history_keep_ms * 1000;
-    r->memory_limit = c->limits.memory_alarm ? o->memory_limit : 0;
-    r->priority = c->priority;
-    r->snapshot_rate = c->limits.snapshot_bytes_per_second;
-    r->space.quota_bytes = c->limits.quota_bytes;
-}
-
 static void map_places(struct cli *cli, const struct config *c, const struct cli_args *args,
                        struct server_options *o)
 {
@@ -194,28 +69,9 @@ static void map_places(struct cli *cli, const struct config *c, const struct cli
     o->dir.create = (may_found(args) || o->unasked) && o->join == NULL && c->self->id != 0;
     o->dir.heal = strcmp(c->node.heal, "auto") == 0;
     o->trace_path = text_or(args, SERVE_TRACE, c->trace_path);
-    o->dir.log_store = c->storage.log;
-    o->dir.state_store = c->storage.state;
-    o->dir.log_write_buffer = c->storage.log_write_buffer_bytes;
-    o->dir.state_write_buffer = c->storage.state_write_buffer_bytes;
-    o->dir.request_bytes = c->limits.request_bytes_max;
-    o->dir.reserve = c->storage.reserve;
-    o->dir.state_cache = c->storage.state_cache_bytes;
-    o->dir.state_filter_bits = (uint32_t) c->storage.state_filter_bits;
     o->listen_peer = text_or(args, SERVE_LISTEN_PEER, c->node.listen_peer);
     o->listen_client = text_or(args, SERVE_LISTEN_CLIENT, c->node.listen_client);
     o->listen_metrics = text_or(args, SERVE_LISTEN_METRICS, c->node.listen_metrics);
-}
-
-/* Maps the limits and the storage, with defaults that fit this machine's memory. */
-static void map_fitted(struct cli *cli, const struct config *c, const struct cli_args *args,
-                       struct server_options *o)
-{
-    o->memory_limit = c->limits.memory_bytes != 0 ? c->limits.memory_bytes : memory_limit_read("");
-    const struct config fitted = memory_limit_fit(c, o->memory_limit);
-    map_limits(&fitted, o);
-    serve_map_reloaded(&fitted, o);
-    map_places(cli, &fitted, args, o);
 }
 
 /* How many addresses of a valid list speak TLS, and how many do not. */
@@ -236,34 +92,17 @@ static struct address_kinds kinds_of(const char *list, bool bare_tls)
     return kinds;
 }
 
-struct tls_files serve_peer_files(const struct config *c)
-{
-    return (struct tls_files) {.cert = c->tls_peer_cert,
-                               .key = c->tls_peer_key,
-                               .ca = c->tls_peer_ca,
-                               .crl = c->tls_peer_crl,
-                               .client_cert = c->tls_peer_client_cert,
-                               .client_key = c->tls_peer_client_key};
-}
-
 void serve_map_tls(struct cli *cli, const struct config *c, const struct cli_args *args,
                    struct server_options *o)
 {
     const char *dir = args->values[SERVE_TLS_DIR].text;
-    o->tls = dir != NULL
-                 ? cli_cert_files(cli, dir, CLI_CERT_NODE, text_or(args, SERVE_NAME, c->self->name))
-                 : (struct tls_files) {.cert = c->tls_cert, .key = c->tls_key, .ca = c->tls_ca};
-    o->tls.crl = c->tls_crl;
+    if (dir != NULL) {
+        o->tls = cli_cert_files(cli, dir, CLI_CERT_NODE, text_or(args, SERVE_NAME, c->self->name));
+        o->tls.crl = c->tls_crl;
+    }
     o->tls_role = strcmp(c->tls.client_certs, "optional") == 0 ? TLS_SERVER : TLS_SERVER_STRICT;
-    o->tls_policy = (struct tls_policy) {.without_1_2 = strcmp(c->tls.min_version, "1.3") == 0,
-                                         .without_1_3 = strcmp(c->tls.max_version, "1.2") == 0,
-                                         .suites = c->tls.cipher_suites,
-                                         .client_names = c->tls.client_names,
-                                         .client_hosts = c->tls.client_hosts};
-    o->cert_users = c->tls.cert_users;
-    o->peer_tls = serve_peer_files(c);
-    o->peer_names = c->tls.peer_names;
-    o->peer_hosts = c->tls.peer_hosts;
+    o->tls_policy.without_1_2 = strcmp(c->tls.min_version, "1.3") == 0;
+    o->tls_policy.without_1_3 = strcmp(c->tls.max_version, "1.2") == 0;
     o->api.peer_tls = o->peer_tls.cert != NULL;
     const struct address_kinds kinds = kinds_of(o->listen_client, o->tls.cert != NULL);
     o->api.tls = o->tls.cert != NULL && (kinds.tls > 0 || kinds.plain == 0);
@@ -372,9 +211,8 @@ int serve_map_options(struct cli *cli, const struct cli_args *args, struct serve
     }
     o->replica.first_revision = first == 1 ? 0 : first;
     o->settings = config_settings(s->config, &cli->arena);
-    map_timing(s->config, o);
-    map_access(s->config, &o->api);
-    map_fitted(cli, s->config, args, o);
+    config_apply(s->config, o);
+    map_places(cli, s->config, args, o);
     serve_map_tls(cli, s->config, args, o);
     code = check_tls(cli, s);
     if (code != CLI_OK) {
@@ -392,6 +230,7 @@ int serve_map_options(struct cli *cli, const struct cli_args *args, struct serve
 
 int serve_map_directory(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
-    map_fitted(cli, s->config, args, &s->options);
+    config_apply(s->config, &s->options);
+    map_places(cli, s->config, args, &s->options);
     return map_cluster(cli, s);
 }

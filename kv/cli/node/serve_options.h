@@ -96,14 +96,9 @@ int serve_map_options(struct cli *cli, const struct cli_args *args, struct serve
 /* Fills only the options that a restore needs to make a data directory. Returns an exit code. */
 int serve_map_directory(struct cli *cli, const struct cli_args *args, struct serve *s);
 
-/* Sets the CONFIG_RELOADED_KEYS that are numbers. No thread but the loop may read these options. */
-void serve_map_reloaded(const struct config *c, struct server_options *o);
-
-/* Sets the TLS options for the member c->self. The addresses in `o` must be set. */
+/* Completes the TLS options that config_apply has set. The addresses in `o` must be set. */
 void serve_map_tls(struct cli *cli, const struct config *c, const struct cli_args *args,
                    struct server_options *o);
-
-struct tls_files serve_peer_files(const struct config *c);
 
 /* Returns the `client` of a member that has URLs. `client_urls` may be NULL. */
 const char *serve_urls_text(struct cli *cli, bool peer_https, const char *client_urls);
