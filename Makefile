@@ -98,6 +98,7 @@ help:
 	@echo 'make test-pages         test the browser pages at 1400 and 390 pixels; installs Chromium'
 	@echo 'make test-long          run both of these, and all other tests that make test leaves out'
 	@echo 'make screenshots        save screenshots of all pages, or of SCENES="live compare", in build/screenshots'
+	@echo 'make pictures           retake the pictures in the README, or only that of SCENES=live'
 	@echo 'make asan-test          run the C, simulator, process and fuzz tests under ASan and UBSan'
 	@echo 'make asan-quick         run the part of those that CI runs: unit tests, the fuzz corpus and some real nodes'
 	@echo 'make tsan-test          run the multithreaded tests under ThreadSanitizer'

@@ -1,7 +1,7 @@
 # Builds and runs the tests, the fuzz targets and the linters.
 
 .PHONY: check test test-unit test-clients test-pages test-long asan-test asan-quick tsan-test fuzz soak \
-        contract benches browser screenshots lint portability portability-deps archives \
+        contract benches browser screenshots pictures lint portability portability-deps archives \
         sanitized-programs test-new-libraries test-deps release-check fresh-seeds fresh-search
 
 # What tests share: every .c below tests/ that is neither a test, a fuzz target nor a
@@ -116,6 +116,14 @@ test-pages: browser
 screenshots: browser
 	@SYNOD='$(CURDIR)/$(BIN)/synod' SYNOD_SIM='$(CURDIR)/$(BIN)/synod-sim' \
 	  scripts/screenshots build/screenshots $(SCENES)
+
+PICTURE_live := docs/guide/live-page.png
+PICTURE_playground := docs/learn/playground.png
+pictures: SCENES = live playground
+pictures: screenshots
+	@scripts/install-deps pngquant
+	@$(foreach s,$(SCENES),pngquant --nofs -f -o $(or $(PICTURE_$s),$(error the README has no picture of $s)) \
+	  build/screenshots/$s-1400-light.png &&) true
 
 browser:
 	@scripts/install-deps chromium chromium-driver python3-selenium

@@ -198,6 +198,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .link_hand_overs = r->leadership.link_hand_overs,
         .link_trouble = r->leadership.link_trouble,
         .stuck_us = r->monitor.stuck_us,
+        .reconnected = write_monitor_reconnected(&r->monitor),
         .priority_hand_overs = r->leadership.priority.hand_overs,
     };
     ret_status->alarms_count = alarms_list(ctx->state, &ret_status->alarms);

@@ -19,6 +19,7 @@
 enum {
     ERRORS_MAX = 16, /* of one node, as the next one; anybody may send views */
     BAD_LINKS_MAX = 8,
+    NAMES_BYTES_MAX = 1024,
     ALARM_BYTES_MAX = 128,
     SECOND_US = 1000 * 1000,
     OLD_S = 12 * 3600,
@@ -74,6 +75,11 @@ bool why_in_touch(const struct why_view *view, const Api__ConfigurationMember *m
 
 /* ---- The quorum ---- */
 
+static bool votes(const Api__ConfigurationMember *m)
+{
+    return m->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__VOTER;
+}
+
 static struct why_quorum quorum_at(const struct why_view *view)
 {
     const Api__ConfigurationResponse *c = view->known;
@@ -82,9 +88,8 @@ static struct why_quorum quorum_at(const struct why_view *view)
                            .leaderless = engine != NULL && !engine_has_leader(engine)};
     for (size_t i = 0; i < members_count(c); i++) {
         const Api__ConfigurationMember *m = c->members[i];
-        bool votes = m->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__VOTER;
-        q.voters += votes;
-        q.heard += votes && why_in_touch(view, m);
+        q.voters += votes(m);
+        q.heard += votes(m) && why_in_touch(view, m);
         q.leader = m->id == c->leader && why_hears(m) ? m : q.leader;
     }
     q.serves = why_has_begun(view) && q.heard > q.voters / 2 && (q.leaderless || q.leader != NULL);
@@ -114,18 +119,27 @@ static bool has_error(const Api__StatusResponse *status, const char *beginning)
     return found;
 }
 
+bool why_memory_full(const Api__StatusResponse *status)
+{
+    return has_error(status, REFUSAL_MEMORY);
+}
+
 struct why_quorum why_quorum(const struct why_views *views)
 {
     struct why_quorum best = {0};
     uint32_t stuck = 0;
+    bool memory_full = false;
     for (const struct why_view *v = views->at; v < views->at + views->count; v++) {
         if (v->known != NULL) {
             const struct why_quorum q = quorum_at(v);
             best = best.witness == NULL || credit(&q) > credit(&best) ? q : best;
-            stuck += has_error(v->status, REFUSAL_STUCK);
+            stuck += q.heard > q.voters / 2 && has_error(v->status, REFUSAL_STUCK);
+            const Api__ConfigurationMember *self = why_member(v->known, v->known->node);
+            memory_full |= self != NULL && votes(self) && why_memory_full(v->status);
         }
     }
     best.stuck = stuck;
+    best.memory_full = memory_full;
     return best;
 }
 
@@ -153,18 +167,27 @@ static const char *leadership(const struct why_quorum *q, struct arena *arena)
                    q->leaderless ? "too few" : "no leader", q->voters / 2 + 1);
 }
 
+/* `pointer` follows what only the findings explain. */
+static const char *verdict(const struct why_quorum *q, const char *pointer, struct arena *arena)
+{
+    const char *text =
+        text_in(arena, "quorum: %u of %u, %s", q->heard, q->voters, leadership(q, arena));
+    if (q->alarm != NULL) {
+        const bool memory = q->memory_full && refusal_begins(q->alarm, "NOSPACE");
+        text = text_in(arena, "%s; alarm %.20s refuses writes%s%s", text, q->alarm,
+                       memory ? ", because " REFUSAL_MEMORY : "",
+                       memory ? pointer : ": see 'synod alarm list'");
+    }
+    if (q->stuck > 0 && q->serves) {
+        text = text_in(arena, "%s; " REFUSAL_STUCK " at %u node%s%s", text, q->stuck,
+                       q->stuck == 1 ? "" : "s", pointer);
+    }
+    return text;
+}
+
 const char *why_verdict(const struct why_quorum *q, struct arena *arena)
 {
-    const char *alarm =
-        q->alarm == NULL
-            ? ""
-            : text_in(arena, "; alarm %.20s refuses writes: see 'synod alarm list'", q->alarm);
-    const char *stuck = q->stuck == 0 || !q->serves
-                            ? ""
-                            : text_in(arena, "; " REFUSAL_STUCK " at %u node%s: see 'synod why'",
-                                      q->stuck, q->stuck == 1 ? "" : "s");
-    return text_in(arena, "quorum: %u of %u, %s%s%s", q->heard, q->voters, leadership(q, arena),
-                   alarm, stuck);
+    return verdict(q, ": see 'synod why'", arena);
 }
 
 /* ---- One node ---- */
@@ -197,10 +220,6 @@ const char *why_round_trips(const Api__ConfigurationResponse *known, struct aren
     return text[0] == '\0' ? "-" : text;
 }
 
-#define MEMORY_ADVICE                                                                              \
-    "give the node more memory, or delete keys with 'synod del KEY --prefix --in-parts' and then " \
-    "run 'synod compact now'"
-
 /* A node without the memory alarm reports no percentage. Nothing protects it, so its warning comes
  * earlier. */
 static void explain_memory(struct findings *list, const char *who, const struct why_view *view)
@@ -208,42 +227,54 @@ static void explain_memory(struct findings *list, const char *who, const struct 
     enum { INDEX_PERCENT_MAX = 40, MIB = 1 << 20 };
     const Api__ConfigurationResponse *known = view->known;
     const uint64_t percent = view->status->synod_memory_percent;
-    if (has_error(view->status, REFUSAL_MEMORY)) {
+    if (why_memory_full(view->status)) {
         findings_add(list, FINDING_PROBLEM, who,
                      REFUSAL_MEMORY ": its limit of %" PRIu64 " MiB has no room for more keys, "
-                     "history or leases; " MEMORY_ADVICE,
+                     "history or leases; " WHY_MEMORY_ADVICE,
                      known->memory_limit / MIB);
     } else if (percent >= WHY_NEARLY_FULL_PERCENT) {
         findings_add(list, FINDING_WARNING, who,
                      "the memory for keys is %" PRIu64 " %% full, and at 100 %% the cluster "
-                     "refuses puts; " MEMORY_ADVICE,
+                     "refuses puts; " WHY_MEMORY_ADVICE,
                      percent);
     } else if (percent == 0 && known->memory_limit != 0 &&
                known->index_memory >= known->memory_limit / 100 * INDEX_PERCENT_MAX) {
         findings_add(list, FINDING_WARNING, who,
                      "the key index takes %" PRIu64 " MiB of the %" PRIu64 " MiB that this node "
-                     "may use, so it may run out of memory; " MEMORY_ADVICE,
+                     "may use, so it may run out of memory; " WHY_MEMORY_ADVICE,
                      known->index_memory / MIB, known->memory_limit / MIB);
     }
 }
 
-void why_health(struct findings *list, const char *who, const struct why_view *view)
+/* The symptoms that another finding explains, and that are therefore left out. */
+struct explained {
+    bool nospace;
+    bool stuck;
+};
+
+static void explain_health(struct findings *list, const char *who, const struct why_view *view,
+                           struct explained explained)
 {
     const Api__StatusResponse *status = view->status;
     for (size_t i = 0; i < u64_min(status->n_errors, ERRORS_MAX); i++) {
         const char *error = status->errors[i];
-        if (alarm_in(error) != NULL) {
+        const char *alarm = alarm_in(error);
+        if ((explained.nospace && alarm != NULL && refusal_begins(alarm, "alarm:NOSPACE")) ||
+            (explained.stuck && refusal_begins(error, REFUSAL_STUCK))) {
+            continue;
+        }
+        if (alarm != NULL) {
             findings_add(
                 list, FINDING_PROBLEM, who,
                 "%.60s is active, so the cluster refuses writes; 'synod alarm list' says what to "
                 "do",
-                alarm_in(error));
+                alarm);
         } else if (strncmp(error, "catching up", 11) == 0) {
             findings_add(list, FINDING_WARNING, who, "%.300s; wait before you stop another node",
                          error);
         } else if (refusal_begins(error, REFUSAL_STUCK)) {
             findings_add(list, FINDING_PROBLEM, who,
-                         "%.60s; if nothing else explains it, check that large packets pass "
+                         "%.60s; check the disks, and that large packets pass "
                          "between this node and the others in both directions (MTU)",
                          error);
         } else if (strcmp(error, REFUSAL_NO_LEADER) != 0 && strcmp(error, REFUSAL_MEMORY) != 0) {
@@ -266,6 +297,11 @@ void why_health(struct findings *list, const char *who, const struct why_view *v
                      "delete keys, or drop old revisions with 'synod compact REV'",
                      percent == status->synod_quota_percent ? "quota" : "disk", percent);
     }
+}
+
+void why_health(struct findings *list, const char *who, const struct why_view *view)
+{
+    explain_health(list, who, view, (struct explained) {.nospace = why_memory_full(view->status)});
 }
 
 static const char *link_error(struct arena *arena, const char *error)
@@ -325,17 +361,37 @@ struct inquiry {
     const struct why_views *views;
     struct why_quorum quorum;
     struct findings list;
-    uint32_t running[NODES_MAX]; /* members that answer, or that a node hears */
+    bool disk_hangs; /* at any node */
+
+    /* The members that answer, or that a node hears. */
+    const Api__ConfigurationMember *running[NODES_MAX];
+    uint32_t side[NODES_MAX]; /* equal for running members that a chain of links connects */
     uint32_t running_count;
 };
 
-static bool runs(const struct inquiry *in, uint32_t id)
+#define NOT_RUNNING UINT32_MAX
+
+static uint32_t side_of(const struct inquiry *in, uint32_t id)
 {
-    uint32_t i = 0;
-    while (i < in->running_count && in->running[i] != id) {
-        i++;
+    for (uint32_t i = 0; i < in->running_count; i++) {
+        if (in->running[i]->id == id) {
+            return in->side[i];
+        }
     }
-    return i < in->running_count;
+    return NOT_RUNNING;
+}
+
+static void join_sides(struct inquiry *in, const struct why_view *view)
+{
+    uint32_t own = side_of(in, view->known->node);
+    for (size_t i = 0; i < members_count(view->known); i++) {
+        const Api__ConfigurationMember *m = view->known->members[i];
+        const uint32_t other = why_in_touch(view, m) ? side_of(in, m->id) : own;
+        own = own == NOT_RUNNING ? other : own; /* a removed node has no side itself */
+        for (uint32_t k = 0; k < in->running_count; k++) {
+            in->side[k] = in->side[k] == other ? own : in->side[k];
+        }
+    }
 }
 
 /* " since 14:02" on the reader's clock, with the date if it is long ago; "" for 0. */
@@ -357,32 +413,63 @@ static const char *since(const struct inquiry *in, uint64_t wall_us)
 static void explain_quorum(struct inquiry *in)
 {
     const struct why_quorum *q = &in->quorum;
-    const Api__ConfigurationResponse *known = q->witness->known;
-    uint32_t hearing = 0;
-    bool unasked = false;
-    for (size_t i = 0; i < members_count(known); i++) {
-        const Api__ConfigurationMember *m = known->members[i];
-        const struct why_view *v = view_of(in->views, m->id);
-        if (m->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__VOTER) {
-            hearing += v != NULL && quorum_at(v).heard > q->voters / 2;
-            unasked = unasked || (v == NULL && why_hears(m));
-        }
-    }
     if (q->serves && q->heard < q->voters && q->heard == q->voters / 2 + 1) {
         findings_add(&in->list, FINDING_WARNING, "cluster",
                      "one more failure makes it unavailable; bring the missing voters back first");
     } else if (!q->serves && why_has_begun(q->witness)) {
-        const char *need = text_in(in->list.arena,
-                                   ": a node must hear %u voters, counting itself, but none hears "
-                                   "more than %u",
-                                   q->voters / 2 + 1, q->heard);
-        findings_add(&in->list, FINDING_PROBLEM, "cluster",
-                     "%u of %u nodes hear%s a quorum%s%s; %s", hearing, q->voters,
-                     hearing == 1 ? "s" : "", unasked ? ", counting those that respond" : "",
-                     q->heard <= q->voters / 2 ? need : "",
-                     hearing > 0 ? "if no leader is elected within seconds, check their logs"
-                                 : "bring the others back; only if they are permanently lost, see "
-                                   "'synod help repair plan'");
+        findings_add(&in->list, FINDING_PROBLEM, "cluster", "%s",
+                     q->heard > q->voters / 2
+                         ? "no leader; if none is elected within seconds, check the nodes' logs"
+                         : "no quorum; bring the others back; only if they are permanently lost, "
+                           "see 'synod help repair plan'");
+    }
+}
+
+static const char *names_on(const struct inquiry *in, uint32_t side, bool inside)
+{
+    struct buf names;
+    buf_init(&names, NAMES_BYTES_MAX);
+    for (uint32_t i = 0; i < in->running_count; i++) {
+        if ((in->side[i] == side) == inside) {
+            text_add(&names, "%s%s", names.size == 0 ? "" : ", ",
+                     name_of(in->list.arena, in->running[i]));
+        }
+    }
+    const char *text = text_in(in->list.arena, "%.*s", (int) names.size, (const char *) names.data);
+    buf_release(&names);
+    return text;
+}
+
+/* Adds one finding for all the broken links between this side and the other running members. */
+static void explain_side(struct inquiry *in, uint32_t side)
+{
+    uint64_t heard_us = 0;
+    const char *error = "";
+    for (uint32_t i = 0; i < in->running_count; i++) {
+        const struct why_view *v = view_of(in->views, in->running[i]->id);
+        for (uint32_t k = 0; v != NULL && k < in->running_count; k++) {
+            const Api__ConfigurationMember *m = why_member(v->known, in->running[k]->id);
+            if (m != NULL && (in->side[i] == side) != (in->side[k] == side)) {
+                heard_us = u64_max(heard_us, m->heard_us);
+                if (error[0] == '\0' && m->disconnected && m->link_error[0] != '\0') {
+                    error = text_in(in->list.arena, " (%.300s: %.300s)", m->peer, m->link_error);
+                }
+            }
+        }
+    }
+    findings_add(&in->list, FINDING_PROBLEM, names_on(in, side, true),
+                 "cut off from %s%s%s; check the network between them%s", names_on(in, side, false),
+                 since(in, heard_us), error, error[0] == '\0' ? "" : ", and their logs");
+}
+
+/* Explains each side but that of the reporting node, or the first if that node is not a member. */
+static void explain_sides(struct inquiry *in)
+{
+    const uint32_t own = side_of(in, in->quorum.witness->known->node);
+    for (uint32_t i = 0; i < in->running_count; i++) {
+        if (in->side[i] == i && i != (own == NOT_RUNNING ? in->side[0] : own)) {
+            explain_side(in, i);
+        }
     }
 }
 
@@ -442,10 +529,16 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
     struct findings *list = &in->list;
     const char *who = name_of(list->arena, self);
     const Api__ConfigurationMember *own = why_member(view->known, self->id);
-    why_health(list, who, view);
+    const struct why_quorum seen = quorum_at(view);
+    const uint32_t side = side_of(in, self->id);
+    const bool cut_off = seen.heard <= seen.voters / 2;
+    explain_health(list, who, view,
+                   (struct explained) {.nospace = in->quorum.memory_full,
+                                       .stuck = cut_off || !in->quorum.serves || in->disk_hangs});
     why_load(list, who, view->known->load);
     why_certificates(list, who, view->known->expiry, (int64_t) (view->known->wall_us / SECOND_US));
-    if (in->quorum.serves && own != NULL && !own->ready && view->status->n_errors == 0) {
+    if (in->quorum.serves && !cut_off && own != NULL && !own->ready &&
+        view->status->n_errors == 0) {
         findings_add(list, FINDING_WARNING, who, "catching up; wait before you stop another node");
     }
     for (size_t i = 0, told = 0; i < members_count(view->known) && told < BAD_LINKS_MAX; i++) {
@@ -454,8 +547,8 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
             told += explain_link(list, who, view, m);
             continue;
         }
-        if (!runs(in, m->id)) {
-            continue; /* explain_absent tells of one that nobody hears */
+        if (side_of(in, m->id) != side) {
+            continue; /* explain_absent or explain_side covers that member */
         }
         told++;
         if (m->disconnected) {
@@ -494,10 +587,18 @@ Api__WhyResponse *why_explain(const struct why_views *views, struct arena *arena
     for (size_t i = 0; i < members_count(known); i++) {
         const uint32_t id = known->members[i]->id;
         if (view_of(views, id) != NULL || rumour_of(views, id).heard) {
-            in.running[in.running_count++] = id;
+            in.side[in.running_count] = in.running_count;
+            in.running[in.running_count++] = known->members[i];
+        }
+    }
+    for (const struct why_view *v = views->at; v < views->at + views->count; v++) {
+        if (v->known != NULL) {
+            join_sides(&in, v);
+            in.disk_hangs = in.disk_hangs || has_error(v->status, "the disk of the ");
         }
     }
     explain_quorum(&in);
+    explain_sides(&in);
     for (size_t i = 0; i < members_count(known); i++) {
         const struct why_view *view = view_of(views, known->members[i]->id);
         if (view == NULL) {
@@ -508,7 +609,7 @@ Api__WhyResponse *why_explain(const struct why_views *views, struct arena *arena
     }
     Api__WhyResponse *response = arena_alloc(arena, sizeof *response);
     api__why_response__init(response);
-    response->verdict = PB_TEXT(why_verdict(&in.quorum, arena));
+    response->verdict = PB_TEXT(verdict(&in.quorum, "", arena));
     response->serves = in.quorum.serves;
     response->witness = known->node;
     response->leader = in.quorum.leader == NULL ? 0 : in.quorum.leader->id;

@@ -20,6 +20,10 @@ struct Api__WhyResponse;
 
 enum { WHY_VIEWS_MAX = 32, WHY_NEARLY_FULL_PERCENT = 80 };
 
+#define WHY_MEMORY_ADVICE                                                                          \
+    "give the node more memory, or delete keys with 'synod del KEY --prefix --in-parts' and then " \
+    "run 'synod compact now'"
+
 /* What one node has answered; borrowed. */
 struct why_view {
     const struct Api__StatusResponse *status;       /* it has a header */
@@ -41,7 +45,8 @@ struct why_quorum {
     bool leaderless;                               /* the engine */
     const struct Api__ConfigurationMember *leader; /* NULL: it hears none */
     bool serves;
-    uint32_t stuck;    /* how many nodes say that their writes are stuck */
+    uint32_t stuck;    /* how many nodes have stuck writes, although they hear a quorum */
+    bool memory_full;  /* a voter says so, which explains NOSPACE */
     const char *alarm; /* "NOSPACE", if that one stands; NULL: none does */
 };
 
@@ -77,6 +82,9 @@ const char *why_round_trips(const struct Api__ConfigurationResponse *known, stru
 
 /* Adds what the node `who` says of its own health: alarms, its disk, its state. */
 void why_health(struct findings *list, const char *who, const struct why_view *view);
+
+/* Whether the node says that its memory is full, which raises the same alarm as the quota. */
+bool why_memory_full(const struct Api__StatusResponse *status);
 
 /* Adds that `who` has no connection to this member, which runs. */
 void why_disconnected(struct findings *list, const char *who,

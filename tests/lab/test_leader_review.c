@@ -29,6 +29,8 @@ struct outcome {
     uint32_t leader;                  /* the last one */
     uint32_t ever_stuck;              /* a bit for each node that has reported stuck writes */
     uint32_t stuck;                   /* a bit for each node that does so at the end */
+    uint32_t ever_reconnected;        /* a bit for each node that has blamed a past outage */
+    uint32_t reconnected;             /* a bit for each node that does so at the end */
 };
 
 static void on_event(void *ctx, const struct trace_event *event)
@@ -40,17 +42,19 @@ static void on_event(void *ctx, const struct trace_event *event)
     }
 }
 
-static uint32_t stuck_nodes(const struct sim *sim)
+static void observe(const struct sim *sim, struct outcome *o)
 {
-    uint32_t nodes = 0;
+    o->stuck = o->reconnected = 0;
     for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
         struct replica_status status;
         if (sim->nodes[i].replica != NULL) {
             replica_status(sim->nodes[i].replica, &status);
-            nodes |= status.stuck_us != 0 ? 1U << i : 0;
+            o->stuck |= status.stuck_us != 0 ? 1U << i : 0;
+            o->reconnected |= status.reconnected ? 1U << i : 0;
         }
     }
-    return nodes;
+    o->ever_stuck |= o->stuck;
+    o->ever_reconnected |= o->reconnected;
 }
 
 static struct outcome simulate(const char *engine, uint32_t seconds, const char *lines)
@@ -67,8 +71,7 @@ static struct outcome simulate(const char *engine, uint32_t seconds, const char 
     struct sim *sim = sim_new(&s, &hooks, &result);
     for (uint64_t at_us = 100 * MS; at_us < s.length_us; at_us += 100 * MS) {
         sim_run_until(sim, at_us);
-        o.stuck = stuck_nodes(sim);
-        o.ever_stuck |= o.stuck;
+        observe(sim, &o);
     }
     sim_free(sim);
     scenario_release(&s);
@@ -173,6 +176,15 @@ TEST(test_write_monitor_names_the_nodes_whose_writes_are_stuck)
             simulate(engines[i], 15, CLIENTS "at 4s link 3->1 mtu 1500\nat 4s link 3->2 mtu 1500");
         assert_int_equal(o.stuck, 1U << 3);
     }
+}
+
+TEST(test_write_monitor_blames_an_outage_only_just_after_its_end)
+{
+    const struct outcome o =
+        simulate("raft", 16, CLIENTS EVERYWHERE("mtu 1500") "at 5s isolate 3 for 4s");
+    assert_int_equal(o.ever_reconnected, 1U << 3);
+    assert_int_equal(o.reconnected, 0);
+    assert_int_equal(o.stuck, 0xe);
 }
 
 TEST(test_write_monitor_sees_no_progress_in_batches_whose_clients_have_gone)

@@ -116,7 +116,7 @@ def test_the_page_outlives_its_node_and_the_quorum():
                 second = c.wait_leader()
                 last, = set(c.ids) - {first, second}
                 press(page, second, "Stop")
-                same_words(page, c, "1 of 3, no leader", "0 of 3 nodes hear a quorum")
+                same_words(page, c, "1 of 3, no leader", "cluster: no quorum")
                 count(page, "#picture .leader", 0)
                 count(page, f"#node-{last} button[aria-disabled=true]", 2)
                 click(page, f"#node-{last} button.kill")
@@ -209,7 +209,7 @@ def test_keys_watches_and_leases():
         done(c.cli("txn", stdin="\n" + "".join(f"put jobs/{i:02} {i}\n" for i in range(45))))
         lease = done(synod("lease", "grant", 600, "--endpoints", c[1].endpoint)).split()[1]
         c.put(HOSTILE, HOSTILE, flags=["--lease", lease])
-        c.put(b"bin/\xff\x01", b"\x00\x01\xfe")
+        c.put(b"bin/\xff\n\x01", b"\x00\x01\xfe")
         c.put("big/value", "é" * 500_000)
         c.put("big/\u202etxt", "small")
         with subprocess.Popen([SYNOD, "watch", "jobs/", "--prefix", "--endpoints", c[1].endpoint],
@@ -235,9 +235,9 @@ def browse(page, c, lease):
     click(page, "#rows summary", "big/value")
     page.find("#rows .note", "1,000,000 bytes; showing the first 16,384")
     page.check()
-    search(r"bin/\xff")
+    search(r"bin/\xff\n")
     page.find("#about", "1 key,")
-    click(page, "#rows summary", r"bin/\xff\x01")
+    click(page, "#rows summary", r"bin/\xff\n\x01")
     page.find("#rows pre", "00 01 fe")
     search("jobs/")
     page.find("#about", "20 keys, and 25 more")
@@ -280,8 +280,9 @@ def test_the_page_sets_shows_and_heals_faults():
             click(page, "#targets label:nth-child(2) input")
             click(page, "#breaker button", "Partition")
             page.find("#active", "partition n2 n1,n3")
-            click(page, "#breaker button", "Heal")
-            page.find("#active", "No faults")
+            page.find("#findings", "n2: cut off from n1, n3")
+            click(page, "#words button", "Heal")
+            same_words(page, c, "nothing is wrong")
 
 
 def test_a_user_sees_its_keys_and_only_root_has_buttons():

@@ -67,7 +67,7 @@ def test_why_tells_who_is_missing_since_when_in_the_words_of_the_page():
         assert why(c, r"quorum: 2 of 3, leader n.\nproblem: n3: unreachable since \d\d:\d\d \(connection "
                       r"refused\); start .*\nwarning: cluster: one more failure makes it unavailable.*") == REFUSED
         c.kill(2)
-        assert why(c, r"quorum: 1 of 3, no leader.*\nproblem: cluster: 0 of 3 nodes hear a quorum.*"
+        assert why(c, r"quorum: 1 of 3, no leader.*\nproblem: cluster: no quorum; .*"
                       r"(\nproblem: n.*unreachable since.*refused.*)+") == REFUSED
         far = {"TZ": "FAR-5:30", "SYNOD_ENDPOINTS": c[1].endpoint}
         wait_for(lambda: synod("why", env=far).stdout.decode().splitlines() == words(c[1], [look(c[1])], 19800),
@@ -106,7 +106,7 @@ def test_words_for_partitions_and_for_bad_views():
 
     with Cluster(nodes=1) as c:
         c.start()
-        has([view(1, [1, 2]), view(2, [2])], "2 of 3, no leader", "1 of 3 nodes hears a quorum;",
+        has([view(1, [1, 2]), view(2, [2])], "2 of 3, no leader", "cluster: no leader;",
             "n3: unreachable since 23:02;", "n2: no messages from n1 since 23:02, although that node is running")
         has([view(1, [1], wall_us=200000 * 10**6)], "n2, n3: unreachable since 1970-01-01 23:01;")
         has([view(1, [1, 2, 3], 1)], "leader n1", "warning: n2: no response from h2:1, but its peers hear it")

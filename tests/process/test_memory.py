@@ -59,6 +59,9 @@ def test_full_memory_raises_the_alarm_and_the_way_out_fits():
         c.start()
         c.fill()
         assert b"n1: memory is full" in c.cli("why").stdout
+        advice = c.cli("alarm", "list", node=2).stdout
+        assert b"memory is full at member 1" in advice and b"quota_bytes" not in advice, advice
+        assert c.cli("import", "--dry-run", stdin='{"key":"a","value":""}').returncode == REFUSED
         assert c[1].metric("synod_state_memory_bytes") >= c[1].metric("synod_state_memory_max_bytes") > 0
         refused = c.cli("del", "k", "--prefix", node=2)
         assert refused.returncode == REFUSED and b"--in-parts" in refused.stderr, refused

@@ -1,7 +1,9 @@
 /*
- * test_why.c - what `synod why`, `status` and `top` say about links that work, but badly.
+ * test_why.c - what `synod why`, `status` and `top` say about bad links, and which findings they
+ * leave out.
  */
 #include "base/mem.h"
+#include "base/text/text.h"
 #include "kv/why/why.h"
 #include "kv/why/why_certificates.h"
 #include "proto/live.pb-c.h"
@@ -126,4 +128,98 @@ TEST(test_why_names_the_client_that_overloads_now_and_not_one_that_has_stopped)
     assert_string_equal(finding(), "");
     past.waiting = 1;
     assert_non_null(strstr(finding(), "past causes 1% of the load"));
+}
+
+/* What a node of five reports. Node 5 leads those that hear it. */
+struct report {
+    const char *hears; /* the digits of their ids */
+    const char *errors[2];
+};
+
+static struct why_view view_from(uint32_t id, const struct report *report)
+{
+    struct {
+        Api__ResponseHeader header;
+        Api__StatusResponse status;
+        Api__ConfigurationResponse known;
+        Api__ConfigurationMember members[5];
+        Api__ConfigurationMember *listed[5];
+        char *errors[2];
+    } *v = arena_alloc(&arena, sizeof *v);
+    api__response_header__init(&v->header);
+    api__status_response__init(&v->status);
+    v->header.cluster_id = 1;
+    v->status.header = &v->header;
+    v->status.errors = v->errors;
+    for (size_t i = 0; i < 2 && report->errors[i] != NULL; i++) {
+        v->errors[v->status.n_errors++] = PB_TEXT(report->errors[i]);
+    }
+    v->known = known;
+    v->known.node = id;
+    v->known.leader = 5;
+    v->known.members = v->listed;
+    v->known.n_members = 5;
+    for (uint32_t i = 0; i < 5; i++) {
+        v->listed[i] = &v->members[i];
+        v->members[i] = members[0];
+        v->members[i].id = i + 1;
+        v->members[i].name = text_in(&arena, "n%u", i + 1);
+        v->members[i].answers =
+            report->hears == NULL || strchr(report->hears, '1' + (int) i) != NULL;
+    }
+    return (struct why_view) {&v->status, &v->known};
+}
+
+/* Returns the verdict, and each problem without its advice. A node without `hears` hears all. */
+static const char *problems(const struct report reports[5])
+{
+    struct why_views views = {.count = 5};
+    for (uint32_t i = 0; i < views.count; i++) {
+        views.at[i] = view_from(i + 1, &reports[i]);
+    }
+    const Api__WhyResponse *why = why_explain(&views, &arena);
+    const char *text = why->verdict;
+    for (size_t i = 0; i < why->n_findings && why->findings[i]->problem; i++) {
+        const Api__Finding *f = why->findings[i];
+        text = text_in(&arena, "%s|%s: %.*s", text, f->who, (int) strcspn(f->text, ":;"), f->text);
+    }
+    return text;
+}
+
+TEST(test_why_partition_is_one_finding_and_explains_stuck_writes)
+{
+    struct report reports[5] = {{"12", {"writes are stuck"}},
+                                {.hears = "12"},
+                                {.hears = "345"},
+                                {.hears = "345"},
+                                {.hears = "345"}};
+    assert_string_equal(problems(reports),
+                        "quorum: 3 of 5, leader n5|n1, n2: cut off from n3, n4, n5");
+    reports[0].hears = "1";
+    reports[1].hears = "2";
+    assert_string_equal(problems(reports),
+                        "quorum: 3 of 5, leader n5|n1: cut off from n2, n3, n4, n5"
+                        "|n2: cut off from n1, n3, n4, n5");
+}
+
+TEST(test_why_stuck_writes_are_a_finding_unless_a_hung_disk_explains_them)
+{
+    struct report reports[5] = {{.errors = {"writes are stuck"}}};
+    assert_string_equal(
+        problems(reports),
+        "quorum: 5 of 5, leader n5; writes are stuck at 1 node|n1: writes are stuck");
+    reports[4].errors[0] = "the disk of the log hangs";
+    assert_string_equal(strchr(problems(reports), '|'), "|n5: the disk of the log hangs");
+}
+
+TEST(test_why_full_memory_explains_nospace_but_no_other_alarm)
+{
+    struct report reports[5] = {{.errors = {"memory is full", "alarm:NOSPACE"}},
+                                [4] = {.errors = {"alarm:NOSPACE"}}};
+    assert_string_equal(
+        problems(reports),
+        "quorum: 5 of 5, leader n5; alarm NOSPACE refuses writes, because memory is full"
+        "|n1: memory is full");
+    reports[4].errors[1] = "alarm:CORRUPT";
+    assert_non_null(strstr(problems(reports), "n5: alarm"));
 }

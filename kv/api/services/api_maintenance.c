@@ -36,7 +36,9 @@ static void add_errors(struct api *a, const struct replica_status *status, const
             text_in(api_arena(a), "the disk of the %s hangs (%" PRIu64 " s)", status->disk.hangs,
                     us / 1000000);
     }
-    if (status->stuck_us != 0) {
+    if (status->reconnected) {
+        errors[response->n_errors++] = "catching up: retrying the writes that waited for a quorum";
+    } else if (status->stuck_us != 0) {
         errors[response->n_errors++] =
             text_in(api_arena(a), REFUSAL_STUCK " (%" PRIu64 " s)", status->stuck_us / 1000000);
     }

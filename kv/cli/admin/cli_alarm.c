@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "kv/cli/cli_internal.h"
+#include "kv/why/why.h"
 #include "proto/rpc.pb-c.h"
 
 static int ask(struct cli *cli, const Api__AlarmRequest *request, Api__AlarmResponse **ret_answer)
@@ -57,6 +58,45 @@ static bool any(const Api__AlarmResponse *list, const char *cause)
     return found;
 }
 
+/* Full memory is stored as the cause "quota" too, so this asks the members which it is. Returns
+ * whether the quota may be a cause. */
+static bool advise_on_quota(struct cli *cli, const Api__AlarmResponse *list)
+{
+    enum { QUOTA_CLEAR_PERCENT = 90 };
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    const uint32_t count = cli_ask_members(cli, rows) == CLI_OK ? cli->endpoints_count : 0;
+    bool quota = false;
+    bool unknown = false;
+    for (size_t i = 0; i < list->n_alarms; i++) {
+        const Api__AlarmMember *a = list->alarms[i];
+        const Api__StatusResponse *status = NULL;
+        if (strstr(a->synod_causes, "quota") == NULL) {
+            continue;
+        }
+        for (const struct cli_node_status *row = rows; row < rows + count; row++) {
+            if (row->outcome == CLIENT_OK && row->status->header->member_id == a->memberid) {
+                status = row->status;
+            }
+        }
+        const bool memory = status != NULL && why_memory_full(status);
+        if (memory) {
+            cli_advise(cli, cli_format(cli, "memory is full at member %" PRIu64 ", which is listed "
+                                       "as quota; " WHY_MEMORY_ADVICE, a->memberid));
+        }
+        quota = quota || !memory || status->synod_quota_percent >= QUOTA_CLEAR_PERCENT;
+        unknown = unknown || status == NULL;
+    }
+    if (quota) {
+        cli_advise(cli, "quota: keys and history must fall below 90 % of limits.quota_bytes; raise "
+                        "it, or free up space");
+    }
+    if (unknown) {
+        cli_advise(cli, "full memory has this cause too, and then a higher quota won't help; the "
+                        "member's log tells which it is");
+    }
+    return quota;
+}
+
 static int run_list(struct cli *cli, const struct cli_args *args)
 {
     Api__AlarmRequest get = API__ALARM_REQUEST__INIT;
@@ -71,22 +111,18 @@ static int run_list(struct cli *cli, const struct cli_args *args)
     if (cli->json) {
         return CLI_OK;
     }
-    if (any(list, "quota")) {
-        cli_print(cli,
-                  "quota: keys and history must fall below 90 %% of limits.quota_bytes; raise it, "
-                  "or free up space\n");
-        cli_advise(cli, "full memory has this cause too, and then a higher quota won't help; "
-                        "'synod why' tells which it is");
-    }
+    const bool quota = any(list, "quota") && advise_on_quota(cli, list);
     if (any(list, "disk")) {
         cli_print(cli,
                   "disk: that member has only its reserve left; free space there, or shrink the "
                   "store\n");
     }
-    if (any(list, "quota") || any(list, "disk")) {
+    if (quota || any(list, "disk")) {
         cli_advise(cli,
                    "to free up space: delete unneeded keys with 'synod del KEY', then run 'synod "
                    "compact now', which drops all history");
+    }
+    if (any(list, "quota") || any(list, "disk")) {
         cli_print(cli, "the alarm then clears automatically\n");
     }
     if (any(list, "client")) {

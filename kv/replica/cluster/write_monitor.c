@@ -45,4 +45,12 @@ void write_monitor_tick(struct write_monitor *w)
     w->applied = state_applied(ctx->state);
     w->work = state_work_done(ctx->state);
     w->failed = w->writes->writes_failed;
+    if (w->waited_us != 0 && !members_quorum_heard(w->members)) {
+        w->recover_us = ctx->now_us + limit_us;
+    }
+}
+
+bool write_monitor_reconnected(const struct write_monitor *w)
+{
+    return w->stuck_us != 0 && w->ctx->now_us < w->recover_us && members_quorum_heard(w->members);
 }

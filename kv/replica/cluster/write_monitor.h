@@ -24,6 +24,7 @@ struct write_monitor {
     uint64_t waited_us;  /* for how long writes have waited without progress */
     uint64_t blocked_us; /* for how long the oldest batch has waited at blocked links */
     bool obstructed;     /* the oldest batch was lost, or was blocked for long */
+    uint64_t recover_us; /* when the last lack of a quorum stops explaining stuck writes */
 
     /* What the previous round of gossip saw. */
     uint64_t batch;
@@ -34,5 +35,8 @@ struct write_monitor {
 
 /* Call it once in each round of gossip. */
 void write_monitor_tick(struct write_monitor *w);
+
+/* Whether writes are stuck only because the node has heard no quorum until a moment ago. */
+bool write_monitor_reconnected(const struct write_monitor *w);
 
 #endif

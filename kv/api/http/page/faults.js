@@ -19,6 +19,7 @@ class Faults {
         for (const [label, action, words, title] of FAULT_BUTTONS) {
             onPress(el($('breaker'), 'button', label, {title}), () => this.press(action, words));
         }
+        onPress($('heal'), () => this.press('HEAL', 'heal'));
     }
 
     /* A paused node's last view is out of date, so a node that responds promptly comes first. */
@@ -66,10 +67,10 @@ class Faults {
 
     draw() {
         const {active, agent} = this;
-        $('breaker').hidden = !agent || !this.nodeList.session.root;
-        $('faults').hidden = $('breaker').hidden && !active;
-        $('active').className = active ? 'set' : 'dim';
-        say($('active'), active ? `Active: ${active}` : 'No faults are set.');
+        $('faults').hidden = !agent || !this.nodeList.session.root;
+        $('heal').hidden = $('faults').hidden;
+        $('active').hidden = !active;
+        say($('active').firstElementChild, `Fault set by hand: ${active}`);
         this.drawTargets();
         if (this.pending?.before !== active) this.pending = null;
         if (this.pending && Date.now() > this.pending.until) {

@@ -72,7 +72,7 @@ const arrayOf = bytes => Uint8Array.from(bytes, c => c.charCodeAt(0));
 const hex = c => c.charCodeAt(0).toString(16).padStart(2, '0');
 const byte = code => String.fromCharCode(code);
 const utf8 = text => Array.from(new TextEncoder().encode(text), byte).join('');
-const escaped = bytes => bytes.replace(/[^]/g, c => `\\x${hex(c)}`);
+const escaped = bytes => bytes.replace(/[^]/g, c => c === '\n' ? '\\n' : `\\x${hex(c)}`);
 
 /* The first `max` bytes as text; null if they are no UTF-8. */
 function decoded(bytes, max) {
@@ -84,7 +84,7 @@ function decoded(bytes, max) {
     }
 }
 
-/* One line. What is invisible, or turns the text around, becomes \xNN. */
+/* One line. What is invisible, or turns the text around, becomes \n or \xNN. */
 function lineOf(bytes, max = 300) {
     const text = decoded(bytes, max)?.replace(/[\p{C}\p{Zl}\p{Zp}\\]/gu, c => escaped(utf8(c))) ??
         bytes.slice(0, max).replace(/[^ -~]|\\/g, escaped);
@@ -93,7 +93,7 @@ function lineOf(bytes, max = 300) {
 
 /* The reverse, for what a person types. */
 function typedBytes(text) {
-    return utf8(text).replace(/\\x([0-9a-f]{2})/gi, (_, n) => byte(parseInt(n, 16)));
+    return utf8(text).replace(/\\n|\\[xX]([0-9a-fA-F]{2})/g, (_, n = '0a') => byte(parseInt(n, 16)));
 }
 
 /* The first key behind all with this prefix; '' if there is none. */
