@@ -10,11 +10,20 @@
 
 #include "base/assert.h"
 #include "base/diag.h"
+#include "base/mem_failure.h"
+
+static void (*end_process)(void) = abort;
+
+void mem_on_failure(void (*end)(void))
+{
+    end_process = end;
+}
 
 /* Ends the process: nothing here can go on without the memory. */
 static _Noreturn void out_of_memory(size_t size)
 {
     diag_fatal("out of memory: %zu bytes could not be allocated", size);
+    end_process();
     abort();
 }
 

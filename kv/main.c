@@ -19,8 +19,10 @@
 #include "base/diag.h"
 #include "base/hash/secret.h"
 #include "base/libc.h"
+#include "base/mem_failure.h"
 #include "base/spare.h"
 #include "kv/cli/cli.h"
+#include "kv/cli/transfer/last_words.h"
 
 /* Names of sessions must differ between runs; without entropy the process id is what there is. */
 static uint64_t make_seed(void)
@@ -128,6 +130,13 @@ static void block_sighup(void)
     (void) sigprocmask(SIG_BLOCK, &set, NULL);
 }
 
+/* A node aborts instead, so that its service manager starts it again. */
+static void exit_without_memory(void)
+{
+    last_words_say();
+    _exit(CLI_LOCAL);
+}
+
 int main(int argc, char **argv)
 {
     const struct cli_env env = {
@@ -155,6 +164,8 @@ int main(int argc, char **argv)
     is_node = serves || cli_is_named_etcd(env.name) || (argc > 1 && strcmp(argv[1], "etcd") == 0);
     if (is_node) {
         block_sighup();
+    } else {
+        mem_on_failure(exit_without_memory);
     }
     if (serves) {
         (void) prctl(PR_SET_NAME, "synod"); /* else ps calls a node of `cluster up` "exe" */

@@ -147,6 +147,8 @@ void json_text(struct json *j, const char *key, struct bytes text)
         } else if (c == '"' || c == '\\') {
             const char both[2] = {'\\', (char) c};
             put(j, both, 2);
+        } else if (c == '\n' || c == '\t') {
+            put_str(j, c == '\n' ? "\\n" : "\\t");
         } else if (c < 0x20 || c == 0x7f) {
             (void) snprintf(escape, sizeof escape, "\\u%04x", c); /* always 6 characters */
             put_str(j, escape);

@@ -9,13 +9,14 @@
 #include "base/text/json.h"
 #include "base/text/shell.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/terminal.h"
 #include "net/http/grpc.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
 #include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 
-#define SEE_STATUS "'synod status' shows whether a majority is running"
+#define SEE_STATUS "see 'synod status'"
 #define SEE_ALARMS "; nothing was done; 'synod alarm list' says why, and what to do"
 
 struct client_options cli_client_options(const struct cli *cli)
@@ -73,10 +74,11 @@ static const char *where(const struct cli *cli, const struct client_result *resu
 
 void cli_advise(struct cli *cli, const char *text)
 {
-    for (const char *at = cli_aimed(cli, text); *at != '\0'; at++) {
-        cli_print(cli, "%c", iscntrl((unsigned char) *at) ? '?' : *at);
+    char *line = cli_format(cli, "%s", cli_aimed(cli, text));
+    for (char *at = line; *at != '\0'; at++) {
+        *at = iscntrl((unsigned char) *at) ? '?' : *at;
     }
-    cli_print(cli, "\n");
+    terminal_wrap(&cli->out, line, cli->columns);
 }
 
 void cli_aim(struct cli *cli)
@@ -273,8 +275,7 @@ int cli_call(struct cli *cli, const char *path, bool write, const struct Protobu
         .write = write,
         .request = request,
         .answer = answer,
-        .if_unknown = "the cluster may have applied it, or may still do so, even if 'synod get' "
-                      "does not show it yet",
+        .if_unknown = "the cluster may have applied it, or may still do so",
     };
     struct ProtobufCMessage *message = NULL;
     int code = cli_ask(cli, &question, &message);

@@ -72,7 +72,9 @@ int cli_fail(struct cli *cli, int code, const char *format, ...)
     (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
     va_end(args);
     escape_message(text);
-    if (cli->command != NULL) {
+    if (cli->command != NULL && cli->command->client && isatty(STDERR_FILENO)) {
+        cli_note("synod %s: %s", cli->command->name, cli_aimed(cli, text));
+    } else if (cli->command != NULL) {
         diag_fatal("synod %s: %s", cli->command->name, cli_aimed(cli, text));
     } else {
         diag_fatal("synod: %s", text);
@@ -97,7 +99,11 @@ void cli_note(const char *format, ...)
     (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
     va_end(args);
     escape_message(text);
-    (void) fprintf(stderr, "%s\n", text);
+    struct buf lines;
+    buf_init(&lines, SIZE_MAX / 2);
+    terminal_wrap(&lines, text, strchr(text, '\n') == NULL ? terminal_columns(STDERR_FILENO) : 0);
+    (void) fwrite(lines.data, 1, lines.size, stderr);
+    buf_release(&lines);
 }
 
 void cli_print_bytes(struct cli *cli, struct bytes data)

@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/mem.h"
 #include "base/text/json.h"
 #include "base/text/text.h"
 #include "base/text/unicode.h"
@@ -48,6 +49,87 @@ void terminal_escape(struct buf *out, struct bytes text, enum terminal_text kind
         }
         text = bytes_after(text, size == 0 ? 1 : size);
     }
+}
+
+/* Takes a character off *text, and returns its width. wcwidth would depend on installed locales. */
+static size_t take_character(struct bytes *text)
+{
+    static const struct {
+        uint32_t first;
+        uint32_t last;
+        uint32_t width;
+    } ranges[] = {
+        {0x300, 0x36f, 0},     {0x1100, 0x115f, 2}, {0x200b, 0x200f, 0}, {0x3099, 0x309a, 0},
+        {0x2e80, 0xa4cf, 2},   {0xac00, 0xd7a3, 2}, {0xf900, 0xfaff, 2}, {0xfe00, 0xfe0f, 0},
+        {0xfe30, 0xfe6f, 2},   {0xff00, 0xff60, 2}, {0xffe0, 0xffe6, 2}, {0x1f300, 0x1faff, 2},
+        {0x20000, 0x3fffd, 2},
+    };
+    const size_t size = u64_max(character_size(*text), 1);
+    uint32_t code_point = text->data[0] & (0xffU >> size);
+    for (size_t i = 1; i < size; i++) {
+        code_point = code_point << 6 | (text->data[i] & 0x3fU);
+    }
+    *text = bytes_after(*text, size);
+    for (size_t i = 0; i < ARRAY_SIZE(ranges) && size > 1; i++) {
+        if (code_point >= ranges[i].first && code_point <= ranges[i].last) {
+            return ranges[i].width;
+        }
+    }
+    return 1;
+}
+
+size_t terminal_width(struct bytes text)
+{
+    size_t width = 0;
+    while (text.size > 0) {
+        width += take_character(&text);
+    }
+    return width;
+}
+
+size_t terminal_fit(struct bytes text, size_t columns)
+{
+    struct bytes rest = text;
+    size_t size = 0;
+    for (size_t width = 0; rest.size > 0 && width <= columns;) {
+        width += take_character(&rest);
+        size = width <= columns ? text.size - rest.size : size;
+    }
+    return size;
+}
+
+/* Returns the size of the word at `at`. A command counts as one word: a quoted one up to the last
+ * quote of its clause, because its arguments may have quotes too, and one after a colon up to the
+ * end. */
+static size_t word_size(const char *message, const char *at)
+{
+    if (at >= message + 2 && at[-2] == ':' &&
+        (strncmp(at, "synod ", 6) == 0 || strncmp(at, "jq ", 3) == 0)) {
+        return strlen(at);
+    }
+    size_t size = 0;
+    for (size_t i = 1;
+         at[0] == '\'' && at[i] != '\0' && at[i] != ';' && strncmp(at + i, "'synod", 6) != 0; i++) {
+        size = at[i] == '\'' ? i : size;
+    }
+    size = strncmp(at, "'synod", 6) == 0 ? size : 0;
+    return size + strcspn(at + size, " ");
+}
+
+void terminal_wrap(struct buf *out, const char *message, uint32_t columns)
+{
+    size_t used = 0;
+    for (const char *at = message; *at != '\0';) {
+        const size_t gap = strspn(at, " ");
+        const size_t size = word_size(message, at + gap);
+        const size_t width = terminal_width(bytes_of(at + gap, size));
+        const bool breaks = columns > 0 && used > 0 && used + gap + width > columns;
+        const size_t spaces = breaks ? 2 : gap;
+        text_add(out, "%s%*s%.*s", breaks ? "\n" : "", (int) spaces, "", (int) size, at + gap);
+        used = (breaks ? 0 : used) + spaces + width;
+        at += gap + size;
+    }
+    text_add(out, "\n");
 }
 
 /* Appends the words of a line, starting in column `at`, and returns the column after them. */

@@ -22,6 +22,16 @@ enum terminal_text {
 /* Appends the text, with escapes such as \x1b for control characters and invalid UTF-8. */
 void terminal_escape(struct buf *out, struct bytes text, enum terminal_text kind);
 
+/* Returns how many columns an escaped text takes. East Asian characters and emoji take two. */
+size_t terminal_width(struct bytes text);
+
+/* Returns how many bytes of an escaped text fit into these columns. */
+size_t terminal_fit(struct bytes text, size_t columns);
+
+/* Appends a message and a newline. Unless `columns` is 0, it breaks the message between words, and
+ * indents the rest. Commands stay whole, so that they can be copied. */
+void terminal_wrap(struct buf *out, const char *message, uint32_t columns);
+
 /* Appends a help text, and breaks what is wider than `columns`. Lines without indentation flow into
  * paragraphs, and a row of a table continues in its last column. Commands stay whole. */
 void terminal_fold(struct buf *out, struct bytes text, uint32_t columns);

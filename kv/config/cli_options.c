@@ -162,7 +162,8 @@ static const char *habit_advice(const char *who, const struct cli_flag *flags, u
     }
     if (formats && (strcmp(name, "--json") == 0 || strcmp(name, "--format") == 0 ||
                     strcmp(name, "--output") == 0 || strcmp(name, "-o") == 0)) {
-        return "for JSON, give -w json";
+        return strcmp(who, "synod export") == 0 ? "it prints JSON; to write a file, use > FILE"
+                                                : "for JSON, give -w json";
     }
     if (formats && strcmp(name, "--hex") == 0) {
         return "-w json shows bytes in base64, and 'synod get --raw' prints them as they are";

@@ -12,7 +12,7 @@ import pytest
 from libraries import etcd_3_4, etcd_program
 
 from commands import curl, said
-from synod_cluster import LOCAL, OK, PATIENCE, Cluster, synod, wait_for
+from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, Cluster, synod, wait_for
 
 ETCDCTL, ETCDUTL = etcd_program("etcdctl"), etcd_program("etcdutl")
 ROOT_USER = "--user=root:secret"
@@ -263,3 +263,11 @@ def test_import_and_export_work_against_etcd(release):
         assert synod("import", *aim, stdin=lines).stdout == b"imported 301 keys\n"
         assert ctl(node, "get", "k299") == "k299\n299\n"
         assert synod("export", *aim).stdout.decode() == lines
+
+
+def test_a_dry_run_of_import_checks_sizes_and_raises_no_alarm(release):
+    with etcd(release, flags=["--quota-backend-bytes=500000"]) as node:
+        for size, code in (1_000_000, OK), (1_800_000, REFUSED):
+            line = json.dumps({"key": "k", "value": "v" * size})
+            assert synod("import", "--dry-run", "--endpoints", node.endpoint, stdin=line).returncode == code
+        assert ctl(node, "alarm", "list") == ctl(node, "get", "k") == ""

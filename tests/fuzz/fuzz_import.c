@@ -53,7 +53,7 @@ static void expect_round_trip(struct key_line line)
 static int take_line(void *ctx, const struct key_line *line)
 {
     uint64_t *last_number = ctx;
-    ASSERT(line->number > *last_number);
+    ASSERT(line->number >= *last_number);
     *last_number = line->number;
     expect_round_trip(*line);
     return OK;
@@ -62,7 +62,7 @@ static int take_line(void *ctx, const struct key_line *line)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct bytes input = bytes_of(data, size);
-    uint64_t last_number = 0;
+    uint64_t last_number = 1;
     if (size > 0) { /* Keys are never empty, and fmemopen may refuse an empty buffer. */
         ERR_IGNORE(import(input, take_line, &last_number));
         expect_round_trip((struct key_line) {.key = input, .value = input});

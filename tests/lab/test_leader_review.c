@@ -178,10 +178,14 @@ TEST(test_write_monitor_names_the_nodes_whose_writes_are_stuck)
     }
 }
 
+/* The end of an isolation repairs its links, so the script breaks them again. */
 TEST(test_write_monitor_blames_an_outage_only_just_after_its_end)
 {
     const struct outcome o =
-        simulate("raft", 16, CLIENTS EVERYWHERE("mtu 1500") "at 5s isolate 3 for 4s");
+        simulate("paxos", 14,
+                 CLIENTS EVERYWHERE("mtu 1500") "at 5s isolate 3 for 4s\n"
+                                                "at 9001ms link 1<->3 mtu 1500\n"
+                                                "at 9001ms link 2<->3 mtu 1500");
     assert_int_equal(o.ever_reconnected, 1U << 3);
     assert_int_equal(o.reconnected, 0);
     assert_int_equal(o.stuck, 0xe);

@@ -15,7 +15,7 @@ from commands import fails_with
 from synod_cluster import (Cluster, Skip, synod, wait_for, free_ports, SYNOD, OK, REFUSED, USAGE,
                            UNREACHABLE, TIMED_OUT, LOCAL, PORT_IN_USE)
 
-COMMANDS = ["put", "get", "del", "txn", "compact", "cluster up", "cluster down", "cluster status",
+COMMANDS = ["put", "get", "ls", "del", "txn", "compact", "cluster up", "cluster down", "cluster status",
             "cluster engine", "cluster renew", "cluster format", "serve", "status", "member list", "member add",
             "member remove", "member replace", "member promote", "member update", "member lead",
             "watch", "lease grant", "lease revoke", "lease ttl", "lease list", "lease keep-alive",
@@ -208,7 +208,7 @@ def test_a_read_without_an_answer_times_out():
 
 def test_a_time_out_names_the_node_that_runs_and_not_one_that_is_down():
     with Hanging() as endpoint:
-        r = times_out(f"no answer ({endpoint}); 'synod status --endpoints ",
+        r = times_out(f"no answer ({endpoint}); see 'synod status --endpoints ",
                       "get", "a", "--endpoints", f"{endpoint},127.0.0.1:1", "--timeout", "1s")
         assert b"refused" not in r.stderr, r
 

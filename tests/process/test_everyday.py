@@ -6,6 +6,7 @@ import json
 import os
 import pty
 import re
+import shutil
 import struct
 import subprocess
 import termios
@@ -14,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from machines import Namespace
-from synod_cluster import OK, REFUSED, SYNOD, UNREACHABLE, USAGE, Cluster, synod, wait_for
+from synod_cluster import OK, PATIENCE, REFUSED, SYNOD, UNREACHABLE, USAGE, Cluster, synod, wait_for
 
 
 @pytest.fixture(scope="module")
@@ -108,8 +109,53 @@ def test_a_node_without_a_quorum_is_explained_in_80_columns():
         pair.kill(2)
         shown = wait_for(lambda: "!" in (text := at_terminal(pair, "status")) and text, "a remark")
         assert re.search(r" n1 .*B\n  ! ", shown), shown
-        said = wait_for(lambda: "0 of 2" in (text := at_terminal(pair, "why")) and text, "no quorum")
-        assert "must hear 2 voters, counting itself, but none hears more than 1" in said
+        said = wait_for(lambda: "no quorum" in (text := at_terminal(pair, "why")) and text, "no quorum")
+        assert "1 of 2, no leader: requests wait until 2 voters" in said
+        assert max(map(len, said.splitlines())) <= 80, said
+
+
+def test_a_terminal_gets_fitted_tables_and_a_note_for_no_result(c):
+    c.put("wide/日本", "語" * 700)
+    c.put("wide/abcd", "x" * 700)
+    rows = at_terminal(c, "get", "wide/", "--prefix", "-w", "table").splitlines()[1:]
+    assert [row.split("  ")[1].isdigit() and row.endswith("...") for row in rows] == [True, True], rows
+    assert [len(row.encode("shift_jis")) for row in rows] == [80, 79]  # It has one byte for each column.
+    assert b"x" * 700 in c.cli("get", "wide/abcd", "-w", "table", "--consistency", "serializable").stdout
+    assert "give --prefix" in at_terminal(c, "get", "wide*")
+    assert "are a range" in at_terminal(c, "get", "wide/abcd", "color")
+    assert c.cli("get", "wide*").stderr == b""
+    error = at_terminal(c, "get", "a", "--rev", "1000000")
+    assert max(map(len, error.splitlines())) <= 80
+    assert f"'synod status --endpoints {c[1].endpoint}'" in error
+
+
+def test_ls_lists_one_level_and_skips_the_keys_below(c):
+    keys = ["ls/", "ls//x", "ls/a", "ls/a.", "ls/a0", *(f"ls/{d}/{'x' * 100}/{i}" for d in "az" for i in range(2000))]
+    keys += [f"ls/m{i}{tail}" for i in range(100) for tail in ("", "/1", "/2")]
+    assert c.cli("import", stdin=json.dumps([{"key": key, "value": ""} for key in keys])).returncode == OK
+    before = c[1].metric("etcd_network_client_grpc_sent_bytes_total")
+    assert c.cli("ls", "ls/").stdout.decode().split() == sorted({re.match("ls/[^/]*/?", key)[0] for key in keys})
+    assert c[1].metric("etcd_network_client_grpc_sent_bytes_total") - before < 2000 * 100, "it has read a folder"
+    assert b"ls/" in c.cli("ls").stdout.split()
+    assert json.loads(c.cli("ls", "ls", "-w", "json").stdout) == {"entries": [{"key": "bHMv", "folder": True}]}
+    assert json.loads(c.cli("ls", "--rev", "1", "-w", "json").stdout) == {"entries": []}
+
+
+def test_a_watch_ends_when_another_store_takes_the_address():
+    with Cluster(nodes=1) as c:
+        c.start()
+        c.put("k", "1")
+        command = [SYNOD, "watch", "k", "--rev=1", "--endpoints", c[1].endpoint, "--timeout=1m"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as watch:
+            try:
+                assert watch.stdout.readline() == b"PUT\n"
+                c.kill(1)
+                shutil.rmtree(c[1].data_dir)
+                c.start()
+                assert b"(the cluster ID has changed)" in watch.communicate(timeout=PATIENCE)[1]
+                assert watch.returncode == REFUSED
+            finally:
+                watch.kill()
 
 
 def test_mistakes_get_the_right_hint(c):
@@ -119,6 +165,7 @@ def test_mistakes_get_the_right_hint(c):
         ("put a b --ttl 5 --lease 1", "only one of"),
         ("get a --prefix --raw", "one value"),
         ("get a --json", "-w json"),
+        ("export -o file", "> FILE"),
         ("get a --hex", "base64"),
         ("get --prefix", '--prefix ""'),
         ("compare", "synod-sim compare"),

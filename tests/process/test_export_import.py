@@ -1,16 +1,22 @@
 """synod export and synod import."""
 
 import base64
+import contextlib
 import json
 import os
 import random
 import re
+import select
+import signal
+import socket
 import subprocess
+import threading
 from pathlib import Path
 
 import pytest
 
-from synod_cluster import OK, REFUSED, SYNOD, USAGE, Cluster, synod
+from slow_machine import rerun_if_slow, unless_stalled
+from synod_cluster import LOCAL, OK, REFUSED, SYNOD, USAGE, Cluster, synod, wait_for
 
 REQUEST_MAX = 4096
 
@@ -85,6 +91,10 @@ def test_a_bad_line_is_named_and_nothing_is_written(c):
         (b'{"key":"a","value_base64":"YQ==YQ=="}', "base64"),
         (b'{"key":"a","value":"\xe9"}', "UTF-8"),
         (b"[", "array"),
+        (b'[{"key":"a","value":""}', "incomplete"),
+        (b'[{"key":"a","value":""},]', "no comma"),
+        (b'[{"key":"a","value":""}{"key":"a","value":""}]', "',' or"),
+        (b'{"key":"a","value":[1,', "must be a string"),
         (c.cli("export", "--rev", 10**9).stdout, "incomplete"),
     ]:
         result = c.cli("import", stdin=lines(many(200)).encode() + line)
@@ -142,3 +152,95 @@ def test_the_guides_line_converts_an_export_of_consul(c):
     text = json.dumps(consul, indent="\t")
     subprocess.run(["sh", "-c", pipeline + " --timeout 1m"], input=text, text=True, env=env, check=True)
     assert exported(c) == [{"key": "app/", "value": ""}, {"key": "app/a", "value": "hi"}]
+
+
+def test_arrays_and_pretty_printed_objects_keep_their_text(c):
+    rows = many(300, '8080\n}{][\\"' * 30)  # Several chunks of input end inside these.
+    for text in json.dumps(rows), json.dumps(rows, indent=2), "\n".join(json.dumps(row, indent=2) for row in rows):
+        assert c.cli("import", stdin=text).stdout == b"imported 300 keys\n"
+        assert exported(c, "--prefix", "k") == rows
+    assert b'"8080\\n}' in c.cli("export").stdout
+    assert b"no key starts with 'all.jsonl'" in c.cli("export", "all.jsonl").stderr
+
+
+@pytest.mark.needs("jq")
+def test_the_advice_for_base64_converts_it(c):
+    consul = [{"key": "a", "flags": 2**64 - 1, "value": "aGk="}, {"key": "b", "flags": 0, "value": ""}]
+    kvs = [{"key": "YQ==", "mod_revision": 2, "value": "aGk="}, {"key": "Yg==", "mod_revision": 3}]
+    for text in map(lines, ([consul], consul, [{"header": {"cluster_id": 2**64 - 1}, "kvs": kvs}], [kvs], kvs)):
+        advice = re.search("jq -c .*", c.cli("import", stdin=text).stderr.decode())[0]
+        converted = subprocess.check_output(["sh", "-c", advice], input=text.encode())
+        assert c.cli("import", stdin=converted).stdout == b"imported 2 keys\n"
+        assert exported(c) == [{"key": "a", "value": "hi"}, {"key": "b", "value": ""}]
+
+
+def test_an_export_that_is_killed_after_any_write_does_not_import(c):
+    assert c.cli("import", stdin=lines(many(300, "v" * 37))).returncode == OK  # Lines of 64 bytes fill pages exactly.
+    ours, its = socket.socketpair(type=socket.SOCK_SEQPACKET)  # It keeps the writes apart.
+    with ours, subprocess.Popen([SYNOD, "export", "--endpoints", c[1].endpoint, "--timeout=1m"], stdout=its):
+        its.close()
+        writes = list(iter(lambda: ours.recv(1 << 20), b""))
+    assert max(map(len, writes)) <= select.PIPE_BUF
+    codes = [c.cli("import", "--dry-run", stdin=b"".join(writes[: i + 1])).returncode for i in range(len(writes))]
+    assert codes == [USAGE] * (len(writes) - 1) + [OK]
+
+
+def test_an_export_that_is_stopped_before_its_first_page_does_not_import(c):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        command = [SYNOD, "export", "--endpoints", f"127.0.0.1:{silent.getsockname()[1]}", "--timeout=1m"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as export, silent.accept()[0]:
+            export.terminate()
+            assert b"incomplete" in c.cli("import", stdin=export.stdout.read()).stderr
+
+
+def test_an_interrupted_import_says_how_far_it_has_come(c, tmp_path):
+    (tmp_path / "f").write_text(lines(many(1)) * 99_000)  # Each repeat of a key takes a write of its own.
+    command = [SYNOD, "import", tmp_path / "f", "--endpoints", c[1].endpoint, "--timeout=1m"]
+    with subprocess.Popen(command, stderr=subprocess.PIPE) as process:
+        wait_for(lambda: c.get("k0000"), "the first key")
+        process.terminate()
+        assert re.search(rb"stopped after at least \d+ of 99000 keys", process.stderr.read())
+    assert process.returncode == -signal.SIGTERM
+
+
+def test_a_lack_of_memory_is_named(c):
+    sanitized = os.environ.get("BUILD") in {"asan", "tsan"}  # Those builds cannot start under a ulimit.
+    options = "allocator_may_return_null=1:max_allocation_size_mb=16"
+    limit = f"export ASAN_OPTIONS={options} TSAN_OPTIONS={options}" if sanitized else "ulimit -d 60000"
+    command = ["sh", "-c", f'{limit}; exec "$@"', "sh", SYNOD, "import", "--endpoints", c[1].endpoint]
+    result = subprocess.run(command, input=lines(many(1, "v" * (17 << 20))).encode(), capture_output=True, check=False)
+    assert result.returncode == LOCAL
+    assert re.search(rb"out of memory.*\n.*nothing was written", result.stderr)
+
+
+def lose_large_answers(door, node):
+    """Relays one HTTP/2 connection, but drops the rest of each response that grows beyond 200 kB."""
+    sizes, pending = {}, b""
+    with (
+        contextlib.suppress(OSError),
+        door.accept()[0] as client,
+        socket.create_connection((node.host, node.client_port)) as server,
+    ):
+        while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 16):
+            if source is client:
+                server.sendall(data)
+                continue
+            pending += data
+            while len(pending) >= (size := 9 + int.from_bytes(pending[:3], "big")):
+                frame, pending = pending[:size], pending[size:]
+                sizes[frame[5:9]] = sizes.get(frame[5:9], 0) + size
+                if sizes[frame[5:9]] < 200_000:
+                    client.sendall(frame)
+
+
+def export_over_a_bad_link(c, scale):
+    rows = many(150) + [{"key": f"l{i:03}", "value": "v" * 3000} for i in range(100)]
+    assert c.cli("import", stdin=lines(rows)).returncode == OK
+    with unless_stalled(scale / 2), socket.create_server(("127.0.0.1", 0)) as door:
+        threading.Thread(target=lose_large_answers, args=(door, c[1]), daemon=True).start()
+        result = synod("export", "--endpoints", f"127.0.0.1:{door.getsockname()[1]}", "--timeout", f"{scale}s")
+        assert list(map(json.loads, result.stdout.splitlines())) == rows, result.stderr
+
+
+def test_a_page_that_times_out_shrinks(c):
+    rerun_if_slow("the export over a bad link", lambda scale: export_over_a_bad_link(c, scale))

@@ -7,7 +7,7 @@ import pytest
 
 from cgroups import MIB, LimitedCluster
 from load import BENCH
-from synod_cluster import OK, PATIENCE, REFUSED, STEADY, Cluster, wait_for
+from synod_cluster import OK, PATIENCE, REFUSED, STEADY, Cluster, synod, wait_for
 
 PATIENT = {"timing": {"request_timeout_ms": "5m"}}
 real_malloc = pytest.mark.skipif(os.environ.get("BUILD") in ("asan", "tsan"), reason="a sanitizer has its own malloc")
@@ -59,7 +59,7 @@ def test_full_memory_raises_the_alarm_and_the_way_out_fits():
         c.start()
         c.fill()
         assert b"n1: memory is full" in c.cli("why").stdout
-        advice = c.cli("alarm", "list", node=2).stdout
+        advice = synod("alarm", "list", "--endpoints", c[2].endpoint).stdout
         assert b"memory is full at member 1" in advice and b"quota_bytes" not in advice, advice
         assert c.cli("import", "--dry-run", stdin='{"key":"a","value":""}').returncode == REFUSED
         assert c[1].metric("synod_state_memory_bytes") >= c[1].metric("synod_state_memory_max_bytes") > 0

@@ -76,7 +76,7 @@ TEST(test_json_to_pb_other_spellings_are_accepted)
            "'new':[{'key':'!','limit':[null,1.5,[]]},'\\/']}",
            "{}");
     expect(STATUS, "{'version':'\\u00e4\\u20AC\\ud83d\\ude00\\t','leader':18446744073709551615}",
-           "{'version':'\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80\\u0009',"
+           "{'version':'\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80\\t',"
            "'leader':'18446744073709551615'}");
     expect(TXN, "{'compare':[{'version':null,'lease':1}],'success':[],'failure':null}",
            "{'compare':[{'lease':'1'}]}");

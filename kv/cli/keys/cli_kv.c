@@ -155,7 +155,7 @@ enum {
     GET_FAIL,
 };
 
-static const char *const consistencies[] = {"l", "s", NULL};
+static const char *const consistencies[] = {"l", "s", "linearizable", "serializable", NULL};
 /* In the order of SortOrder from 1 on and of SortTarget. */
 static const char *const orders[] = {"ascend", "descend", NULL};
 static const char *const targets[] = {"key", "version", "create", "modify", "value", NULL};
@@ -205,6 +205,20 @@ static void print_range(struct cli *cli, void *ctx, const struct Api__RangeRespo
     }
 }
 
+static void note_nothing(const struct cli_args *args, bool several)
+{
+    const char *key = args->words[0];
+    if (args->words_count > 1) {
+        cli_note("synod get: note: two arguments are a range, and there is no key from '%.60s' up "
+                 "to but excluding '%.60s'",
+                 key, args->words[1]);
+    } else {
+        cli_note("synod get: note: %s '%.60s'%s",
+                 several ? "no key found in the range that starts at" : "key not found:", key,
+                 strchr(key, '*') != NULL ? "; instead of *, give --prefix" : "");
+    }
+}
+
 static int run_get(struct cli *cli, const struct cli_args *args)
 {
     const struct cli_value *v = args->values;
@@ -213,7 +227,7 @@ static int run_get(struct cli *cli, const struct cli_args *args)
     range.revision = v[GET_REV].number;
     range.keys_only = v[GET_KEYS_ONLY].set;
     range.count_only = v[GET_COUNT_ONLY].set;
-    range.serializable = v[GET_CONSISTENCY].number == 1;
+    range.serializable = v[GET_CONSISTENCY].number % 2 == 1;
     range.sort_order = v[GET_ORDER].set ? (uint32_t) v[GET_ORDER].number + 1 : 0;
     range.sort_target = (uint32_t) v[GET_SORT_BY].number;
     if (range.keys_only && v[GET_PRINT_VALUE_ONLY].set) {
@@ -240,6 +254,9 @@ static int run_get(struct cli *cli, const struct cli_args *args)
                         several ? "no key found in the range that starts at" : "key not found:",
                         args->words[0]);
     }
+    if (code == CLI_OK && count == 0 && cli->columns > 0 && !cli->json && !range.count_only) {
+        note_nothing(args, several);
+    }
     return code;
 }
 
@@ -254,12 +271,14 @@ const struct cli_command cli_get = {
         "RANGE_END, reads the keys from KEY up to but excluding RANGE_END. A range of any size is\n"
         "fetched in pages, all at one revision, and --timeout applies to each page. A range that\n"
         "is not sorted by key must fit into one response.\n\n"
-        "On a terminal, control characters are escaped unless you give --raw.\n",
-    .examples = "  synod get greeting\n"
-                "  synod get --prefix user/ --limit 10 --order descend --sort-by modify\n"
-                "  synod get picture --raw --fail > picture.png\n"
-                "  synod get --prefix \"\" -w table   # all keys\n"
-                "  synod get greeting --rev 5 -w json\n",
+        "On a terminal, control characters are escaped unless you give --raw, and -w table cuts\n"
+        "long values.\n",
+    .examples =
+        "  synod get greeting\n"
+        "  synod get --prefix user/ --limit 10 --order descend --sort-by modify\n"
+        "  synod get picture --raw --fail > picture.png\n"
+        "  synod get --prefix \"\" -w table   # all keys\n"
+        "  synod get greeting --rev 5 -w json\n",
     CLI_FLAGS(get_flags),
     .client = true,
     .run = run_get,

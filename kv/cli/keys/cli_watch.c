@@ -34,7 +34,30 @@ struct stream {
     int code; /* the command ends when this is not CLI_OK */
     bool open;
     bool answered; /* since the last check began */
+
+    bool one_store;      /* the command must end if another store takes the place of the first */
+    uint64_t cluster_id; /* 0 until a node has named it */
+    int64_t revision;    /* the highest that any node has reported */
 };
+
+/* Ends the command if the header comes from another store. etcd may give a new store the old id, so
+ * a revision below `revision_min` counts, too. */
+static void expect_same_store(struct stream *s, const Api__ResponseHeader *header,
+                              int64_t revision_min)
+{
+    if (!s->one_store || header == NULL || header->cluster_id == 0 || s->code != CLI_OK) {
+        return;
+    }
+    const bool renamed = s->cluster_id != 0 && header->cluster_id != s->cluster_id;
+    if (renamed || header->revision < revision_min) {
+        s->code = cli_fail(s->cli, CLI_REFUSED,
+                           "the store was replaced by another (%s), so this watch would miss "
+                           "changes; read the keys with 'synod get', and watch again",
+                           renamed ? "the cluster ID has changed" : "the revision has gone back");
+    }
+    s->cluster_id = header->cluster_id;
+    s->revision = header->revision > s->revision ? header->revision : s->revision;
+}
 
 /* ---- Following a stream ---- */
 
@@ -73,7 +96,7 @@ static bool goes_on(const struct stream *s)
     return s->code == CLI_OK && !s->cli->out_failed;
 }
 
-static struct client_result check(const struct stream *s, int32_t endpoint)
+static struct client_result check(struct stream *s, int32_t endpoint)
 {
     struct cli *cli = s->cli;
     struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
@@ -84,7 +107,11 @@ static struct client_result check(const struct stream *s, int32_t endpoint)
     };
     range.key = PB_DATA(s->key.size > 0 ? s->key : bytes_of("", 1));
     range.count_only = true;
-    return cli_try(cli, call, &range.base);
+    const int64_t before = s->revision; /* A linearizable read cannot be older than this. */
+    const struct client_result result = cli_try(cli, call, &range.base);
+    const Api__RangeResponse *answer = cli_decode(cli, &result, &api__range_response__descriptor);
+    expect_same_store(s, answer == NULL ? NULL : answer->header, before);
+    return result;
 }
 
 static void follow_at(struct stream *s, int32_t endpoint)
@@ -129,6 +156,9 @@ static int follow(struct stream *s)
     s->code = cli_connect(s->cli);
     while (goes_on(s)) {
         struct client_result found = check(s, CLIENT_ANY);
+        if (s->code != CLI_OK) {
+            break;
+        }
         if (found.outcome == CLIENT_OK) {
             if (waits) {
                 cli_note("synod %s: resuming at %s", s->cli->command->name,
@@ -280,6 +310,10 @@ static int on_response(struct stream *s, const void *answer)
     struct watch *w = container_of(s, struct watch, stream);
     const struct Api__WatchResponse *response = answer;
     int64_t next = w->create.start_revision;
+    expect_same_store(s, response->header, 0);
+    if (s->code != CLI_OK) {
+        return s->code;
+    }
     if (response->compact_revision != 0 && response->cancel_reason[0] != '\0') {
         return cli_fail(s->cli, CLI_REFUSED,
                         "the server canceled the watch: %s; read the keys with 'synod get', or "
@@ -336,6 +370,7 @@ static int run_watch(struct cli *cli, const struct cli_args *args)
         .after_check = pb_blob(&progress.base),
         .answer = &api__watch_response__descriptor,
         .on_answer = on_response,
+        .one_store = true,
     };
     code = follow(&w.stream);
     blob_unref(w.stream.after_check);
@@ -353,7 +388,8 @@ const struct cli_command cli_watch = {
     .description =
         "Prints PUT or DELETE, the key and the value, each on its own line, until Ctrl-C. If its\n"
         "node dies, or is unavailable for half of --timeout, the watch resumes at another\n"
-        "endpoint. No event is lost or repeated.\n\n"
+        "endpoint. No event is lost or repeated. If another store takes the place of the first,\n"
+        "as after a restore, the watch ends with exit code 1.\n\n"
         "--exec runs one command at a time, and a command that fails ends the watch. It gets\n"
         "SYNOD_WATCH_EVENT_TYPE, SYNOD_WATCH_REVISION, SYNOD_WATCH_KEY and SYNOD_WATCH_VALUE. The\n"
         "value is also on its stdin, and only there if it has a zero byte or exceeds 64 KiB.\n"

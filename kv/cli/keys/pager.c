@@ -3,13 +3,17 @@
  */
 #include "kv/cli/keys/pager.h"
 
+#include <string.h>
+
 #include "base/mem.h"
 #include "proto/pb.h"
+#include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 
 enum {
     PAGE_KEYS_FIRST = 16,
     PAGE_KEYS_MAX = 10000,
+    PAGE_SHRINK = 16,
     PAGE_BYTES = 2 * 1024 * 1024, /* a goal, because the sizes of the next values are not known */
     ARENA_CHUNK = 64 * 1024,
 };
@@ -36,8 +40,15 @@ void pager_release(struct pager *p)
 /* Changes the request after a failure. Returns whether it may succeed now. */
 static bool ask_otherwise(struct pager *p, const struct client_result *result)
 {
-    if (result->cause == ERR_ANSWER_TOO_LARGE && !p->whole && p->range->limit > 1) {
-        p->keys = u64_max(1, (uint64_t) p->range->limit / 16);
+    const int64_t keys = p->left > 0 && p->left < p->range->limit ? p->left : p->range->limit;
+    const bool divisible =
+        keys > 1 && !p->whole && !p->range->count_only && p->range->range_end.len > 0;
+    const bool slow =
+        result->outcome == CLIENT_TIMED_OUT && strstr(result->text, REFUSAL_NO_LEADER) == NULL;
+    if (divisible && (slow || result->cause == ERR_ANSWER_TOO_LARGE)) {
+        p->heavy_until = p->read + keys;
+        p->heavy_keys_max = u64_max(1, (uint64_t) keys / PAGE_SHRINK);
+        p->keys = 1; /* If one key fails too, the size is not to blame. */
         return true;
     }
     if (result->cause == ERR_FUTURE_REVISION && p->read > 0 && p->range->serializable) {
@@ -59,7 +70,10 @@ static void turn_page(struct pager *p, const Api__RangeResponse *page, size_t by
         p->range->key = PB_DATA(blob_bytes(p->bound));
     }
     p->range->revision = p->range->revision > 0 ? p->range->revision : page->header->revision;
-    p->keys = u64_min(u64_min(8 * p->keys, PAGE_KEYS_MAX), page->n_kvs * PAGE_BYTES / bytes + 1);
+    p->left = page->count - (int64_t) page->n_kvs;
+    const uint64_t keys_max = p->read < p->heavy_until ? p->heavy_keys_max : PAGE_KEYS_MAX;
+    p->keys =
+        u64_min(u64_min(PAGER_GROWTH * p->keys, keys_max), page->n_kvs * PAGE_BYTES / bytes + 1);
 }
 
 const Api__RangeResponse *pager_next(struct pager *p, struct cli *cli,
@@ -90,4 +104,12 @@ const Api__RangeResponse *pager_next(struct pager *p, struct cli *cli,
             return NULL;
         }
     }
+}
+
+void pager_skip_folder(struct pager *p, struct bytes folder)
+{
+    blob_unref(p->bound);
+    p->bound = blob_copy(folder);
+    p->bound->data[folder.size - 1]++;
+    p->range->key = PB_DATA(blob_bytes(p->bound));
 }

@@ -2,23 +2,46 @@
  * cli_export.c - export: writes the keys of one revision as JSON lines.
  */
 #include <inttypes.h>
+#include <limits.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/cli_range.h"
 #include "kv/cli/transfer/key_lines.h"
 #include "kv/cli/transfer/key_progress.h"
+#include "kv/cli/transfer/last_words.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 static const struct cli_flag flags[] = {
     {"rev", 0, FLAG_NUMBER, "REV", "export the state at this revision (0: now)", NULL},
+    {"prefix", 0, FLAG_SWITCH | FLAG_IN_FULL, NULL,
+     "has no effect, because the argument is always a prefix", NULL},
 };
 
 struct exporter {
     struct key_progress progress;
     int64_t revision;
+    struct buf lines; /* not written yet */
 };
+
+/* Writes all but the end of the last line. Each write is small enough to be atomic on a pipe, and
+ * ends inside an object. So import refuses the output of an export that was killed. */
+static void write_unfinished(struct cli *cli, struct buf *lines)
+{
+    const size_t kept = sizeof "}\n" - 1;
+    while (lines->size > kept) {
+        size_t size = u64_min(lines->size - kept, PIPE_BUF);
+        while (lines->data[size - 1] == '\n' || lines->data[size] == '\n') {
+            size--;
+        }
+        cli_print_bytes(cli, bytes_of(lines->data, size));
+        cli_flush(cli);
+        buf_consume(lines, size);
+        last_words_clear();
+    }
+}
 
 static void print_page(struct cli *cli, void *ctx, const Api__RangeResponse *page)
 {
@@ -30,8 +53,9 @@ static void print_page(struct cli *cli, void *ctx, const Api__RangeResponse *pag
         e->revision = page->header->revision;
     }
     for (size_t i = 0; i < page->n_kvs; i++) {
-        key_lines_write(&cli->out, page->kvs[i]);
+        key_lines_write(cli->columns > 0 ? &cli->out : &e->lines, page->kvs[i]);
     }
+    write_unfinished(cli, &e->lines);
     key_progress_add(&e->progress, page->n_kvs);
 }
 
@@ -50,10 +74,22 @@ static int run_export(struct cli *cli, const struct cli_args *args)
     range.range_end = PB_DATA(keys.end);
     range.revision = e.revision;
     cli->json = true;
+    buf_init(&e.lines, SIZE_MAX / 2);
+    last_words_set(STDOUT_FILENO,
+                   KEY_LINES_INCOMPLETE "\n"); /* No output would be a valid export. */
     const int code = cli_pages(cli, &range, print_page, &e, NULL);
+    cli_print_bytes(cli, buf_bytes(&e.lines));
+    buf_release(&e.lines);
     if (code != CLI_OK) {
         cli_print(cli, KEY_LINES_INCOMPLETE "\n");
-    } else if (!cli->out_failed) {
+    }
+    cli_flush(cli);
+    last_words_clear();
+    if (code == CLI_OK && e.progress.done == 0 && args->words_count > 0) {
+        cli_note("synod export: note: no key starts with '%.200s'; to write a file, use > FILE",
+                 args->words[0]);
+    }
+    if (code == CLI_OK && !cli->out_failed) {
         cli_note("exported %" PRIu64 " key%s at revision %" PRId64, e.progress.done,
                  e.progress.done == 1 ? "" : "s", e.revision);
     }
@@ -69,7 +105,8 @@ const struct cli_command cli_export = {
         "Writes all keys, or those that start with PREFIX, as they were at one revision. Each\n"
         "line is an object with \"key\" and \"value\". Bytes that are not UTF-8 go into\n"
         "\"key_base64\" or \"value_base64\" instead, and a key with a lease also has \"lease\".\n"
-        "Progress goes to stderr, and --timeout applies to each page of keys.\n\n"
+        "Progress goes to stderr, and --timeout applies to each page of keys. If an export fails\n"
+        "or is interrupted, 'synod import' refuses its output.\n\n"
         "An export has no history, users or roles. For a backup, use 'synod snapshot save'.\n",
     .examples = "  synod export > all.jsonl\n"
                 "  synod export app/ | synod import --endpoints 10.0.0.9:2379\n",

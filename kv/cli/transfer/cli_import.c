@@ -7,12 +7,15 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "kv/cli/archive/cli_archive.h"
+#include "kv/cli/transfer/last_words.h"
 #include "kv/cli/transfer/put_batch.h"
 #include "kv/offline/archive/record_file.h"
+#include "proto/rpc.pb-c.h"
 
 enum { IMPORT_DRY_RUN, IMPORT_SKIP_LEASED };
 
@@ -92,7 +95,7 @@ static int read_input(struct importer *im, const char *path)
         return cli_fail_error(cli, CLI_LOCAL);
     }
     return cli_fail(cli, err == ERR_INVALID ? CLI_USAGE : CLI_LOCAL,
-                    "%s: %.*s; nothing was written", piped ? "stdin" : path, (int) cli->error.size,
+                    "nothing was written: %s: %.*s", piped ? "stdin" : path, (int) cli->error.size,
                     (const char *) cli->error.data);
 }
 
@@ -132,6 +135,22 @@ static int check_with_server(struct importer *im)
     return code == CLI_OK && has_user ? send_all(im, true) : code;
 }
 
+/* A trial passes under NOSPACE, but an import would not. A server may refuse to list its alarms. */
+static int check_alarms(struct cli *cli)
+{
+    const Api__AlarmRequest get = API__ALARM_REQUEST__INIT;
+    const struct client_request call = {.path = CLIENT_ALARM,
+                                        .timeout_ms = cli->timeout_ms,
+                                        .endpoint = CLIENT_ANY};
+    const struct client_result result = cli_try(cli, call, &get.base);
+    const Api__AlarmResponse *list = cli_decode(cli, &result, &api__alarm_response__descriptor);
+    if (list == NULL || list->n_alarms == 0) {
+        return CLI_OK;
+    }
+    return cli_fail(cli, CLI_REFUSED,
+                    "the input is valid, but an alarm refuses puts; see 'synod alarm list'");
+}
+
 static void print_summary(const struct importer *im)
 {
     struct json j = {.out = &im->cli->out};
@@ -157,6 +176,8 @@ static int run_import(struct cli *cli, const struct cli_args *args)
     if (record_file_new(cli_temporary_dir(cli), &im.rows, &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
+    last_words_set(STDERR_FILENO,
+                   "synod import: stopped while checking the input; nothing was written\n");
     int code = read_input(&im, args->words_count > 0 ? args->words[0] : "-");
     code = code != CLI_OK ? code : cli_connect(cli);
     code = code != CLI_OK ? code : check_with_server(&im);
@@ -166,7 +187,10 @@ static int run_import(struct cli *cli, const struct cli_args *args)
                  im.skip_leased ? "are left out"
                                 : "get no lease and never expire (--skip-leased leaves them out)");
     }
-    code = code != CLI_OK || im.dry_run ? code : send_all(&im, false);
+    if (code == CLI_OK && im.checked.done > 0) {
+        code = im.dry_run ? check_alarms(cli) : send_all(&im, false);
+    }
+    last_words_clear();
     if (code == CLI_OK) {
         print_summary(&im);
     }
@@ -184,6 +208,8 @@ const struct cli_command cli_import = {
         "Reads the lines of 'synod export' from FILE or stdin. It writes nothing until it has\n"
         "checked every line, the server's size limit and the user's permissions. Meanwhile it\n"
         "keeps the input in $TMPDIR or /var/tmp.\n\n"
+        "The objects may also be pretty-printed, or in a JSON array. For the JSON of Consul and\n"
+        "etcdctl, which holds base64, it prints a jq command that converts it.\n\n"
         "Existing keys are overwritten, no key is deleted, and the last line for a key wins. An\n"
         "import is not atomic: if it is interrupted, run it again. Leases are not imported, so\n"
         "no imported key expires.\n",

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -15,7 +16,11 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-#define EXPECTED "each line must be one object like {\"key\":\"a\",\"value\":\"b\"}"
+#define EXPECTED "each key must be an object like {\"key\":\"a\",\"value\":\"b\"}"
+#define IS_BASE64                                                                                  \
+    "this looks like the output of %s, which holds base64; convert it with: jq -c '%s'"
+#define FROM_CONSUL "{key, value_base64: .value}"
+#define FROM_ETCDCTL "{key_base64: .key, value_base64: (.value // \"\")}"
 #define BAD_LINE(r, ...)                                                                           \
     (text_add((r)->error, "line %" PRIu64 ": ", (r)->number),                                      \
      TEXT_FAIL((r)->error, ERR_INVALID, __VA_ARGS__))
@@ -26,14 +31,20 @@ enum { READ_STEP = 64 * 1024, LINE_MIB_MAX = 256, LINE_SIZE_MAX = LINE_MIB_MAX *
 enum field { FIELD_KEY, FIELD_VALUE = 2, FIELD_LEASE = 4 };
 static const char *const fields[] = {"key", "key_base64", "value", "value_base64", "lease"};
 
+/* What the reader has last seen outside an object. */
+enum place { AT_TOP, AFTER_BRACKET, AFTER_ELEMENT, AFTER_COMMA };
+
+/* The reader only finds where each object ends. Jansson parses it. */
 struct reader {
     key_line_fn *fn;
     void *ctx;
     struct buf *error;
-    uint64_t number;
-    struct buf text; /* the input from the current line on, in UTF-8 */
-    size_t searched; /* This many bytes of `text` have no line end. */
-    bool after_cr;   /* The line before ended with a CR, so an LF ends no other line. */
+    uint64_t number; /* the line where `text` begins */
+    bool after_cr;   /* The byte before `text` was a CR, so an LF ends no other line. */
+    enum place place;
+    struct buf text; /* the input from the current object on, in UTF-8 */
+    size_t searched; /* This many bytes of `text` belong to an object that has not ended. */
+    bool in_string;  /* at `searched` */
     struct arena decoded;
 };
 
@@ -106,6 +117,17 @@ static int read_field(struct reader *r, const json_t *object, enum field field, 
 
 static int take_object(struct reader *r, json_t *object)
 {
+    if (json_object_get(object, "flags") != NULL && json_object_get(object, "key") != NULL) {
+        return BAD_LINE(r, "unknown field \"flags\"; " IS_BASE64, "consul kv export",
+                        r->place == AT_TOP ? FROM_CONSUL : ".[] | " FROM_CONSUL);
+    }
+    if (json_object_get(object, "header") != NULL || json_object_get(object, "kvs") != NULL) {
+        return BAD_LINE(r, IS_BASE64, "get -w json", ".kvs[]? | " FROM_ETCDCTL);
+    }
+    if (json_object_get(object, "mod_revision") != NULL) {
+        return BAD_LINE(r, IS_BASE64, "get -w json",
+                        r->place == AT_TOP ? FROM_ETCDCTL : ".[] | " FROM_ETCDCTL);
+    }
     for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at)) {
         const char *name = json_object_iter_key(at);
         size_t i = 0;
@@ -130,49 +152,113 @@ static int take_object(struct reader *r, json_t *object)
     return line.key.size == 0 ? BAD_LINE(r, "the key is empty") : r->fn(r->ctx, &line);
 }
 
-static int take_line(struct reader *r, struct bytes line)
+static int parse_object(struct reader *r, struct bytes text)
 {
     json_error_t why;
-    if (line.size < 2 || line.data[0] != '{' || line.data[line.size - 1] != '}') {
-        line = unicode_trim(line);
-    }
-    if (line.size == 0) {
-        return OK;
-    }
-    if (bytes_equal(line, bytes_str(KEY_LINES_INCOMPLETE))) {
-        return BAD_LINE(r, "the export failed here, so it is incomplete; export again");
-    }
-    if (line.data[0] != '{') {
-        return BAD_LINE(r, EXPECTED "%s",
-                        line.data[0] == '[' ? "; see 'synod help import' for converting an array"
-                                            : "");
-    }
-    json_t *object = json_loadb((const char *) line.data, line.size,
-                                JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &why);
+    json_t *object =
+        json_loadb((const char *) text.data, text.size,
+                   JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &why);
     if (object == NULL) {
-        return json_is_utf8(line) ? BAD_LINE(r, "%s; " EXPECTED, why.text)
+        return json_is_utf8(text) ? BAD_LINE(r, "%s; " EXPECTED, why.text)
                                   : BAD_LINE(r, UNICODE_MALFORMED);
     }
-    const int err = take_object(r, object);
+    const int err = json_object_size(object) == 1 && json_object_get(object, "error") != NULL
+                        ? BAD_LINE(r, "the export failed here, so it is incomplete; export again")
+                        : take_object(r, object);
     json_decref(object);
     return err;
 }
 
-/* Takes the complete lines off r->text. */
-static int take_lines(struct reader *r)
+/* Takes bytes off r->text, and counts their lines. */
+static void consume(struct reader *r, size_t size)
 {
-    int err = OK;
-    while (err == OK && r->searched < r->text.size) {
+    for (size_t i = 0; i < size; i++) {
+        const uint8_t c = r->text.data[i];
+        r->number += c == '\r' || (c == '\n' && !r->after_cr);
+        r->after_cr = c == '\r';
+    }
+    buf_consume(&r->text, size);
+}
+
+/* Advances r->searched past the end of the object, or past a byte that no valid one can hold, and
+ * returns that byte. Returns 0 if the text ends first. */
+static uint8_t search_end(struct reader *r)
+{
+    while (r->searched < r->text.size) {
         const uint8_t c = r->text.data[r->searched++];
-        if (c == '\n' || c == '\r') {
-            err = take_line(r, bytes_of(r->text.data, r->searched - 1));
-            r->number += !(c == '\n' && r->after_cr && r->searched == 1);
-            r->after_cr = c == '\r';
-            buf_consume(&r->text, r->searched);
-            r->searched = 0;
+        if (r->in_string ? c == '\n' || c == '\r'
+                         : c == '}' || c == '[' || (c == '{' && r->searched > 1)) {
+            return c;
+        }
+        r->searched += r->in_string && c == '\\';
+        r->in_string = r->in_string != (c == '"');
+    }
+    return 0;
+}
+
+/* Takes the object that r->text begins with. Errors: also ERR_AGAIN (it has not ended yet). */
+static int take_next(struct reader *r)
+{
+    const uint8_t end = search_end(r);
+    if (end == 0) {
+        return ERR_AGAIN;
+    }
+    const struct bytes before = unicode_trim(bytes_of(r->text.data, r->searched - 1));
+    if ((end == '{' || end == '[') && before.data[before.size - 1] == ':') {
+        /* A nested value is always an error, and may be a whole dump. A number in its place gets
+         * the same message. */
+        buf_truncate(&r->text, r->searched - 1);
+        text_add(&r->text, "0}");
+        return parse_object(r, buf_bytes(&r->text));
+    }
+    const int err = parse_object(r, bytes_of(r->text.data, r->searched));
+    consume(r, r->searched);
+    r->searched = 0;
+    r->place = r->place == AT_TOP ? AT_TOP : AFTER_ELEMENT;
+    return err;
+}
+
+/* Takes a bracket or a comma of an array. */
+static int take_punctuation(struct reader *r, uint8_t c)
+{
+    if (c == '[' && r->place == AT_TOP) {
+        r->place = AFTER_BRACKET;
+    } else if (c == ',' && r->place == AFTER_ELEMENT) {
+        r->place = AFTER_COMMA;
+    } else if (c == ']' && (r->place == AFTER_BRACKET || r->place == AFTER_ELEMENT)) {
+        r->place = AT_TOP;
+    } else if (c == ']' && r->place == AFTER_COMMA) {
+        return BAD_LINE(r, "JSON allows no comma before ']'");
+    } else {
+        return BAD_LINE(r, "%s", r->place == AFTER_ELEMENT ? "',' or ']' expected" : EXPECTED);
+    }
+    consume(r, 1);
+    return OK;
+}
+
+/* Takes all that is complete off r->text. `last` says that no more text will come. */
+static int take_text(struct reader *r, bool last)
+{
+    const size_t kept = last ? 0 : 2; /* The last two bytes may be the start of a Unicode space. */
+    int err = OK;
+    while (err == OK && r->text.size > kept) {
+        const size_t space = unicode_space(buf_bytes(&r->text));
+        if (space > 0) {
+            consume(r, space);
+        } else if (r->text.data[0] == '{' && r->place != AFTER_ELEMENT) {
+            err = take_next(r);
+        } else {
+            err = take_punctuation(r, r->text.data[0]);
         }
     }
-    return err;
+    if (last && (err == ERR_AGAIN || (err == OK && r->place != AT_TOP))) {
+        return BAD_LINE(
+            r,
+            "the input is incomplete: the end of this %s was expected; if an export was "
+            "interrupted, export again",
+            err == OK ? "array" : "object");
+    }
+    return err == ERR_AGAIN ? OK : err;
 }
 
 static int read_all(struct reader *r, FILE *stream)
@@ -191,7 +277,7 @@ static int read_all(struct reader *r, FILE *stream)
         }
         encoding = first ? unicode_detect(raw) : encoding;
         const int converted = unicode_convert(encoding, &raw, &r->text);
-        const int err = take_lines(r);
+        const int err = take_text(r, false);
         if (err != OK) {
             return err;
         }
@@ -200,12 +286,13 @@ static int read_all(struct reader *r, FILE *stream)
                                           : BAD_LINE(r, UNICODE_MALFORMED);
         }
     }
-    return raw.size > 0 ? BAD_LINE(r, UNICODE_MALFORMED) : take_line(r, buf_bytes(&r->text));
+    return raw.size > 0 ? BAD_LINE(r, UNICODE_MALFORMED) : take_text(r, true);
 }
 
 int key_lines_read(FILE *stream, key_line_fn *fn, void *ctx, struct buf *error)
 {
     struct reader r = {.fn = fn, .ctx = ctx, .error = error, .number = 1};
+    json_set_alloc_funcs(xmalloc, free); /* Jansson's lexer does not survive a failed malloc. */
     buf_init(&r.text, LINE_SIZE_MAX + 2 * READ_STEP);
     arena_init(&r.decoded, READ_STEP, LINE_SIZE_MAX);
     const int err = read_all(&r, stream);

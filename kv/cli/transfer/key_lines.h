@@ -4,7 +4,8 @@
  *     {"key":"greeting","value":"hello"}
  *     {"key_base64":"/w==","value_base64":"gA==","lease":"1f6c0a94d2e7b305"}
  *
- * The reader also takes empty lines, a BOM, UTF-16, and the line ends of any system.
+ * The reader also takes objects that span or share lines, arrays of objects, a BOM, UTF-16, and the
+ * line ends of any system.
  */
 #ifndef SYNOD_KV_CLI_TRANSFER_KEY_LINES_H
 #define SYNOD_KV_CLI_TRANSFER_KEY_LINES_H
@@ -21,7 +22,7 @@
 struct Api__KeyValue;
 
 struct key_line {
-    uint64_t number; /* Lines count from 1. */
+    uint64_t number; /* the line where the object begins, from 1 */
     struct bytes key;
     struct bytes value;
     bool leased;
@@ -33,7 +34,7 @@ void key_lines_write(struct buf *out, const struct Api__KeyValue *kv);
 /* The line is borrowed for the call. A result other than OK ends the reading. */
 typedef int key_line_fn(void *ctx, const struct key_line *line);
 
-/* Reads the stream to its end, and holds only one line in memory.
+/* Reads the stream to its end, and holds only one object in memory.
  * Errors: ERR_INVALID (`error` names the line and its fault), ERR_IO (`error` says why), and those
  * of fn. */
 MUST_USE int key_lines_read(FILE *stream, key_line_fn *fn, void *ctx, struct buf *error);

@@ -4,9 +4,12 @@
 #include "kv/cli/transfer/put_batch.h"
 
 #include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "kv/cli/transfer/last_words.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -23,14 +26,20 @@ void put_batch_init(struct put_batch *b, struct cli *cli, bool trial, uint64_t t
     arena_init(&b->arena, BATCH_SIZE, BATCH_SIZE);
 }
 
+static struct client_result send_write(struct put_batch *b, const char *path,
+                                       const struct ProtobufCMessage *request)
+{
+    const struct client_request call = {.path = path,
+                                        .write = true,
+                                        .timeout_ms = b->cli->timeout_ms,
+                                        .endpoint = CLIENT_ANY};
+    return cli_try(b->cli, call, request);
+}
+
 /* A single line goes as a plain put, because the largest values do not fit into a transaction. */
 static struct client_result send_lines(struct put_batch *b, const struct key_line *lines,
                                        size_t count)
 {
-    struct client_request call = {.path = CLIENT_TXN,
-                                  .write = true,
-                                  .timeout_ms = b->cli->timeout_ms,
-                                  .endpoint = CLIENT_ANY};
     Api__PutRequest requests[PUT_BATCH_MAX];
     Api__RequestOp ops[PUT_BATCH_MAX];
     Api__RequestOp *list[PUT_BATCH_MAX];
@@ -44,20 +53,60 @@ static struct client_result send_lines(struct put_batch *b, const struct key_lin
         ops[i].request_put = &requests[i];
         list[i] = &ops[i];
     }
-    if (!b->trial) {
-        txn.success = list;
-        txn.n_success = count;
-        call.path = count == 1 ? CLIENT_PUT : CLIENT_TXN;
-        return cli_try(b->cli, call, count == 1 ? &requests[0].base : &txn.base);
+    txn.success = list;
+    txn.n_success = count;
+    last_words_set(STDERR_FILENO,
+                   "synod import: stopped after at least %" PRIu64 " of %" PRIu64
+                   " keys; it is safe to import the same input again\n",
+                   b->progress.done, b->progress.total);
+    return count == 1 ? send_write(b, CLIENT_PUT, &requests[0].base)
+                      : send_write(b, CLIENT_TXN, &txn.base);
+}
+
+/* Pads the key of the transaction's only delete, until the transaction has the size of a put. */
+static void pad_key(struct put_batch *b, const struct key_line *line, Api__TxnRequest *txn)
+{
+    Api__PutRequest put = API__PUT_REQUEST__INIT;
+    ProtobufCBinaryData *key = &txn->failure[0]->request_delete_range->key;
+    put.key = PB_DATA(line->key);
+    put.value = PB_DATA(line->value);
+    key->len = line->key.size + line->value.size;
+    key->data = memset(arena_alloc(&b->arena, key->len), 0, key->len);
+    memcpy(key->data, line->key.data, line->key.size);
+    while (key->len > line->key.size && protobuf_c_message_get_packed_size(&txn->base) >
+                                            protobuf_c_message_get_packed_size(&put.base)) {
+        key->len--;
     }
-    txn.failure = list; /* A transaction without compares never runs this branch. */
+}
+
+/* Sends deletes in the branch that a transaction without compares never runs. They need the same
+ * permission as puts, which etcd would charge to its quota even there. */
+static struct client_result send_trial(struct put_batch *b, const struct key_line *lines,
+                                       size_t count)
+{
+    Api__DeleteRangeRequest requests[PUT_BATCH_MAX];
+    Api__RequestOp ops[PUT_BATCH_MAX];
+    Api__RequestOp *list[PUT_BATCH_MAX];
+    Api__TxnRequest txn = API__TXN_REQUEST__INIT;
+    for (size_t i = 0; i < count; i++) {
+        api__delete_range_request__init(&requests[i]);
+        requests[i].key = PB_DATA(lines[i].key);
+        api__request_op__init(&ops[i]);
+        ops[i].request_case = API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+        ops[i].request_delete_range = &requests[i];
+        list[i] = &ops[i];
+    }
+    txn.failure = list;
     txn.n_failure = count;
-    if (count == 1) { /* The trial must have the size of the plain put. */
-        const size_t extra = protobuf_c_message_get_packed_size(&txn.base) -
-                             protobuf_c_message_get_packed_size(&requests[0].base);
-        requests[0].value.len -= u64_min(extra, requests[0].value.len);
+    const bool padded = count == 1 && lines[0].value.size > 0;
+    if (padded) {
+        pad_key(b, &lines[0], &txn);
     }
-    struct client_result result = cli_try(b->cli, call, &txn.base);
+    struct client_result result = send_write(b, CLIENT_TXN, &txn.base);
+    if (padded &&
+        result.cause == ERR_PERMISSION) { /* The size has passed, and the key is another. */
+        result.outcome = CLIENT_OK;
+    }
     result.unknown = false;
     return result;
 }
@@ -94,7 +143,8 @@ static void flush(struct put_batch *b)
     size_t width = b->count;
     for (size_t at = 0; at < b->count && b->code == CLI_OK;) {
         width = u64_min(width, b->count - at);
-        const struct client_result result = send_lines(b, &b->lines[at], width);
+        const struct client_result result =
+            (b->trial ? send_trial : send_lines)(b, &b->lines[at], width);
         if (result.outcome == CLIENT_OK) {
             key_progress_add(&b->progress, width);
             at += width;

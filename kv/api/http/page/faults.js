@@ -79,7 +79,7 @@ class Faults {
         }
         $('load').hidden = !agent;
         const endpoints = this.cluster.answering.map(e => e.origin).join();
-        const load = `synod-bench put --rate 200 --duration 5m --endpoints ${endpoints}`;
-        say($('load').firstElementChild, load);
+        const load = 'synod-bench put --rate 200 --key-space 10 --duration 5m';
+        say($('load').firstElementChild, `${load} --endpoints ${endpoints}`);
     }
 }
