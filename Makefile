@@ -71,12 +71,17 @@ deps:
 dev: deps
 	@grep -qs '^WERROR' local.mk || echo 'WERROR ?= -Werror' >> local.mk
 
+# A variable that happens to be in the environment must neither delete data nor switch an engine.
+typed = $(if $(findstring command line,$(origin $1)),$($1))
+FRESH_FLAG = $(if $(filter-out 0 1,$(call typed,FRESH)),$(error FRESH must be 1 or 0))$(if $(filter 1,$(call typed,FRESH)), \
+  $(if $(findstring environment,$(origin DIR)),$(error FRESH=1 deletes data, so give DIR on the command line too),--fresh))
+
 cluster:
 	@scripts/install-deps --only bash
 	@$(BRIEF_SUBMAKE) $(BIN)/synod $(BIN)/synod-bench
 	@$(BIN)/synod cluster up --dir '$(DIR)' $(if $(DETACH),--detach) $(if $(filter-out 0,$(TLS)),--tls) \
-	  $(if $(NODES),--nodes '$(NODES)') $(if $(STORE),--store '$(STORE)') \
-	  $(if $(ENGINE),--engine '$(ENGINE)') $(if $(BASE_PORT),--base-port '$(BASE_PORT)')
+	  $(if $(NODES),--nodes '$(NODES)') $(if $(STORE),--store '$(STORE)',--default-store leveldb) $(FRESH_FLAG) \
+	  $(if $(ENGINE),--$(if $(call typed,ENGINE),switch-)engine '$(ENGINE)') $(if $(BASE_PORT),--base-port '$(BASE_PORT)')
 
 cluster-down:
 	@$(BIN)/synod cluster down --dir '$(DIR)'
@@ -114,7 +119,7 @@ help:
 	@echo 'make playground         build the browser playground: build/playground.html'
 	@echo 'make mutants            break one rule at a time, and check that the simulator finds it'
 	@echo 'make contract           list the rules that ENGINE=$(or $(ENGINE),template) breaks; for copies of lab/engines/template.c'
-	@echo 'make cluster            start a local cluster; NODES=$(or $(NODES),3) ENGINE=$(or $(ENGINE),raft) STORE=$(or $(STORE),segments) DIR=$(DIR) TLS=$(TLS) DETACH=$(DETACH) BASE_PORT=$(BASE_PORT) V=$(V)'
+	@echo 'make cluster            start a local cluster; NODES=$(or $(NODES),3) ENGINE=$(or $(ENGINE),raft) STORE=$(or $(STORE),leveldb) DIR=$(DIR) TLS=$(TLS) DETACH=$(DETACH) BASE_PORT=$(BASE_PORT) V=$(V); FRESH=1 first deletes its data'
 	@echo 'make cluster-down       stop it'
 	@echo 'make install            install the programs, systemd unit, man pages and completions under DESTDIR and PREFIX=$(PREFIX)'
 	@echo 'make uninstall          remove those files again; data and configuration stay'

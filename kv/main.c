@@ -140,12 +140,8 @@ static void exit_without_memory(void)
 int main(int argc, char **argv)
 {
     const struct cli_env env = {
-        .endpoints = getenv("SYNOD_ENDPOINTS"),
         .user = getenv("SYNOD_USER"),
         .password = getenv("SYNOD_PASSWORD"),
-        .tls = {.cert = getenv("SYNOD_CERT"),
-                .key = getenv("SYNOD_KEY"),
-                .ca = getenv("SYNOD_CACERT")},
         .notify_socket = getenv("NOTIFY_SOCKET"),
         .watchdog_us = watchdog_us(),
         .init_delay = getenv("SYNOD_INIT_DELAY"),

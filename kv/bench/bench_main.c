@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/libc.h"
 #include "base/mem.h"
@@ -15,10 +16,10 @@
 #include "kv/bench/bench_cpu.h"
 #include "kv/bench/bench_load.h"
 #include "kv/bench/bench_show.h"
+#include "kv/cli/cluster/resolver.h"
 #include "kv/cli/frame/command.h"
 #include "kv/client/cli_login.h"
 #include "kv/client/client.h"
-#include "kv/client/endpoints.h"
 
 enum { EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, ERROR_MAX = 4096, HELP_MAX = 16384 };
 
@@ -39,6 +40,7 @@ static const char description[] =
 
 enum {
     ENDPOINTS,
+    CLUSTER_DIR,
     USER,
     PASSWORD,
     CACERT,
@@ -88,8 +90,8 @@ static const char *const formats[] = {"simple", "json", NULL};
 #define TIMEOUT_DEFAULT_S 10
 
 static const struct cli_flag flags[] = {
-    [ENDPOINTS] = {"endpoints", 0, FLAG_TEXT, "LIST",
-                   "host:port,... ($SYNOD_ENDPOINTS, or " ENDPOINT_DEFAULT ")", NULL},
+    [ENDPOINTS] = {"endpoints", 0, FLAG_TEXT, "LIST", RESOLVER_ENDPOINTS_HELP, NULL},
+    [CLUSTER_DIR] = RESOLVER_FLAG_DIR,
     [USER] = {"user", 0, FLAG_TEXT, "NAME", CLI_USER_HELP, NULL},
     [PASSWORD] = {"password", 0, FLAG_TEXT, "TEXT", CLI_PASSWORD_HELP, NULL},
     [CACERT] = CLI_FLAG_CACERT,
@@ -147,6 +149,7 @@ static const struct cli_flag flags[] = {
 struct bench_setup {
     struct bench_options options;
     const char *endpoints[CLIENT_ENDPOINTS_MAX];
+    struct arena arena;
     struct cli_login login;
     struct bench_pids pids;
     bool json;
@@ -201,12 +204,25 @@ static uint64_t number(const struct cli_value *v, uint64_t without)
     return v->set ? (uint64_t) v->number : without;
 }
 
-/* Cuts the lists and takes their parts. Gives an exit code, 0: go on. */
-static int set_lists(struct bench_setup *b, char *endpoints, char *pids, struct buf *error)
+/* Finds the endpoints and their processes. Gives an exit code, 0: go on. */
+static int find_servers(struct bench_setup *b, const struct cli_value *v, struct buf *error)
 {
+    const struct resolver r = {
+        .who = "synod-bench",
+        .variables = environ,
+        .arena = &b->arena,
+        .endpoints = v[ENDPOINTS].text,
+        .dir = v[CLUSTER_DIR].text,
+        .tls = {.ca = v[CACERT].text, .cert = v[CERT].text, .key = v[KEY].text},
+        .running_only = true,
+    };
+    char *pids = (char *) (uintptr_t) v[SERVER_PIDS].text;
     int64_t pid;
-    if (endpoints_split(endpoints, b->endpoints, &b->options.endpoints_count, error) != OK) {
-        return wrong_for(error);
+    arena_init(&b->arena, ERROR_MAX, SIZE_MAX / 2);
+    int err = resolver_find(&r, b->endpoints, &b->options.endpoints_count, &b->options.tls, error);
+    if (err != OK) {
+        const int code = wrong_for(error);
+        return err == ERR_NOT_FOUND ? EXIT_UNREACHABLE : code;
     }
     for (uint32_t i = 0; i < b->options.endpoints_count; i++) {
         const char *colon = strrchr(b->endpoints[i], ':');
@@ -251,7 +267,6 @@ static int check_ranges(const struct cli_value *values)
 /* Gives an exit code, 0: go on. */
 static int set_options(struct bench_setup *b, const struct cli_args *args, struct buf *error)
 {
-    static char usual[] = ENDPOINT_DEFAULT;
     const struct cli_value *v = args->values;
     const char *word = args->words_count == 1 ? args->words[0] : "";
     uint8_t kind = 0;
@@ -267,9 +282,6 @@ static int set_options(struct bench_setup *b, const struct cli_args *args, struc
     b->options = (struct bench_options) {
         .kind = kind,
         .endpoints = b->endpoints,
-        .tls.ca = cli_text(&v[CACERT], getenv("SYNOD_CACERT")),
-        .tls.cert = cli_text(&v[CERT], getenv("SYNOD_CERT")),
-        .tls.key = cli_text(&v[KEY], getenv("SYNOD_KEY")),
         .clients = (uint32_t) number(&v[CLIENTS], CLIENTS_DEFAULT),
         .value_size = (uint32_t) number(&v[VALUE_SIZE], VALUE_SIZE_DEFAULT),
         .key_size = (uint32_t) number(&v[KEY_SIZE], KEY_SIZE_DEFAULT),
@@ -297,10 +309,7 @@ static int set_options(struct bench_setup *b, const struct cli_args *args, struc
     o->connections = (uint32_t) u64_min(number(&v[CONNECTIONS], CONNECTIONS_DEFAULT),
                                         u64_max(o->clients, o->streams));
     b->json = v[WRITE_OUT].number == 1;
-    char *exported = getenv("SYNOD_ENDPOINTS");
-    char *without = exported != NULL && exported[0] != '\0' ? exported : usual;
-    return set_lists(b, v[ENDPOINTS].set ? (char *) (uintptr_t) v[ENDPOINTS].text : without,
-                     (char *) (uintptr_t) v[SERVER_PIDS].text, error);
+    return find_servers(b, v, error);
 }
 
 static void on_measure(void *ctx)
@@ -408,16 +417,9 @@ int main(int argc, char **argv)
         show_help(args.values[MAN].set);
         return 0;
     }
-    if (set_options(&setup, &args, &error) != 0) {
-        return EXIT_USAGE;
-    }
-    const char **paths[] = {&setup.options.tls.ca, &setup.options.tls.cert, &setup.options.tls.key};
-    for (int i = 0; i < 3; i++) { /* those from the environment; cli_parse has done the flags */
-        if (!args.values[CACERT + i].set &&
-            cli_expand_path("synod-bench", &args, paths[i], &error) != OK) {
-            (void) fprintf(stderr, "%.*s\n", (int) error.size, (const char *) error.data);
-            return EXIT_USAGE;
-        }
+    const int code = set_options(&setup, &args, &error);
+    if (code != 0) {
+        return code;
     }
     setup.options.on_measure = on_measure;
     setup.options.on_progress = on_progress;

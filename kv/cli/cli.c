@@ -9,9 +9,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text/shell.h"
 #include "base/text/suggest.h"
-#include "kv/cli/cluster/cluster.h"
-#include "kv/cli/cluster/local_nodes.h"
+#include "kv/cli/cli_internal.h"
+#include "kv/cli/cluster/resolver.h"
 #include "kv/cli/commands.h"
 #include "kv/cli/terminal.h"
 
@@ -118,6 +119,8 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
         {"cluster crash", "cluster stop --kill"},
         {"cluster resume", "cluster heal"},
         {"cluster unpause", "cluster heal"},
+        {"cluster reset", "cluster up --fresh"},
+        {"cluster destroy", "cluster up --fresh"},
         {"cluster delay", "cluster slow"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(synonyms); i++) {
@@ -156,42 +159,47 @@ static char **command_first(struct cli *cli, int argc, char **argv)
 
 /* ---- Running ---- */
 
-/* The user has named no endpoint, so cli->endpoints holds the default one. */
-static void use_default(struct cli *cli)
+/* Returns the text of cli->retyped. */
+static const char *retype(struct cli *cli, const char *line, const struct cli_args *args)
 {
-    if (cli_getenv(cli, "ETCDCTL_ENDPOINTS") != NULL) {
-        cli_note("synod %s: note: ETCDCTL_ENDPOINTS is ignored, so this goes to " ENDPOINT_DEFAULT
-                 "; set SYNOD_ENDPOINTS, or give --endpoints",
-                 cli->command->name);
+    const struct cli_command *c = cli->command;
+    if (args->words_count > 0 && c->words == WORD_TEXT) {
+        return NULL;
     }
-    const char *dir = cli_getenv(cli, CLUSTER_DIR_VARIABLE);
-    if (dir != NULL && !local_nodes_list_default(cli, dir)) {
-        cli_note("synod %s: note: this goes to " ENDPOINT_DEFAULT ", not to the cluster in "
-                 "$" CLUSTER_DIR_VARIABLE "; set SYNOD_ENDPOINTS, or give --endpoints",
-                 cli->command->name);
+    for (uint32_t i = 0; i < args->words_count; i++) {
+        line = cli_format(cli, "%s %s", line, shell_word(args->words[i]).text);
     }
-    if (!cli->command->no_failover) {
-        (void) local_nodes_add(cli);
+    for (uint32_t i = 0; i < c->flags_count; i++) {
+        const struct cli_value *v = &args->values[i];
+        line = v->set ? cli_format(cli, "%s --%s", line, c->flags[i].name) : line;
+        line = v->text != NULL ? cli_format(cli, "%s %s", line, shell_word(v->text).text) : line;
     }
+    return line;
+}
+
+static int find_cluster(struct cli *cli, const char *who, const struct cli_value *common)
+{
+    struct resolver r = {who, cli->retyped, cli->env->variables, .arena = &cli->arena};
+    if (!cli->command->client) { /* It has no common flags, but may still talk to nodes. */
+        const int err = resolver_find_tls(&r, &cli->tls, &cli->error);
+        return err == OK ? CLI_OK : cli_fail_error(cli, CLI_USAGE);
+    }
+    r.endpoints = common[COMMON_ENDPOINTS].text;
+    r.dir = common[COMMON_DIR].text;
+    r.tls.ca = common[COMMON_CACERT].text;
+    r.tls.cert = common[COMMON_CERT].text;
+    r.tls.key = common[COMMON_KEY].text;
+    r.no_failover = cli->command->no_failover;
+    const char *list = cli_text(&common[COMMON_ENDPOINTS], cli_getenv(cli, "SYNOD_ENDPOINTS"));
+    cli->endpoints_given = r.dir != NULL || (list != NULL && strcmp(list, ENDPOINT_DEFAULT) != 0);
+    const int err =
+        resolver_find(&r, cli->endpoints, &cli->endpoints_count, &cli->tls, &cli->error);
+    const int code = err == ERR_INVALID ? CLI_USAGE : err == ERR_IO ? CLI_LOCAL : CLI_UNREACHABLE;
+    return err == OK ? CLI_OK : cli_fail_error(cli, code);
 }
 
 static int take_common(struct cli *cli, const struct cli_value *common)
 {
-    const char *endpoints = ENDPOINT_DEFAULT;
-    const struct cli_value none = {0};
-    bool client = cli->command->client; /* `cluster` has no such flags, but is a client, too */
-    cli->tls.ca = cli_text(client ? &common[COMMON_CACERT] : &none, cli->env->tls.ca);
-    cli->tls.cert = cli_text(client ? &common[COMMON_CERT] : &none, cli->env->tls.cert);
-    cli->tls.key = cli_text(client ? &common[COMMON_KEY] : &none, cli->env->tls.key);
-    if (!client) {
-        return CLI_OK;
-    }
-    if (common[COMMON_ENDPOINTS].set) {
-        endpoints = common[COMMON_ENDPOINTS].text;
-    } else if (cli->env->endpoints != NULL && cli->env->endpoints[0] != '\0') {
-        endpoints = cli->env->endpoints;
-    }
-    cli->endpoints_given = strcmp(endpoints, ENDPOINT_DEFAULT) != 0;
     cli->timeout_ms = CLI_TIMEOUT_S * 1000;
     cli->patience_ms = CLI_LONG_TIMEOUT_MINUTES * 60 * 1000;
     const struct cli_value *timeout =
@@ -214,12 +222,7 @@ static int take_common(struct cli *cli, const struct cli_value *common)
     }
     cli->aim[COMMON_USER] = common[COMMON_USER].set ? cli->login.user : NULL;
     cli->aim[COMMON_PASSWORD] = NULL;
-    int err = endpoints_split(arena_strdup(&cli->arena, endpoints), cli->endpoints,
-                              &cli->endpoints_count, &cli->error);
-    if (err == OK && cli_text(&common[COMMON_ENDPOINTS], cli->env->endpoints) == NULL) {
-        use_default(cli);
-    }
-    return err == OK ? CLI_OK : cli_fail_error(cli, CLI_USAGE);
+    return CLI_OK;
 }
 
 static int check_words(struct cli *cli, const struct cli_args *args)
@@ -260,19 +263,14 @@ static int check_words(struct cli *cli, const struct cli_args *args)
     return CLI_OK;
 }
 
-/* Replaces a ~ in the paths that no flag has given: arguments, and variables of the environment. */
+/* Replaces a ~ in the arguments that are paths. */
 static int expand_paths(struct cli *cli, const char *who, struct cli_args *args)
 {
     const struct cli_command *c = cli->command;
-    const char **files[] = {&cli->tls.ca, &cli->tls.cert, &cli->tls.key};
     bool paths = c->words == WORD_FILE || c->words == WORD_DIR;
     int err = OK;
     for (uint32_t i = 0; paths && i < args->words_count && err == OK; i++) {
         err = cli_expand_path(who, args, (const char **) (void *) &args->words[i], &cli->error);
-    }
-    for (uint32_t i = 0; i < ARRAY_SIZE(files) && err == OK; i++) {
-        bool flag = c->client && args->values[c->flags_count + COMMON_CACERT + i].set;
-        err = flag ? OK : cli_expand_path(who, args, files[i], &cli->error);
     }
     if (err != OK) {
         cli_note("%.*s", (int) cli->error.size, (const char *) cli->error.data);
@@ -304,10 +302,12 @@ static int run_command(struct cli *cli, int argc, char **argv)
         return CLI_OK;
     }
     int code = check_words(cli, &args);
-    if (code == CLI_OK) {
+    if (code == CLI_OK && c->client) {
         code = take_common(cli, &args.values[c->flags_count]);
     }
     code = code != CLI_OK ? code : expand_paths(cli, who, &args);
+    cli->retyped = retype(cli, who, &args);
+    code = code != CLI_OK ? code : find_cluster(cli, who, &args.values[c->flags_count]);
     return code == CLI_OK ? c->run(cli, &args) : code;
 }
 
@@ -317,6 +317,20 @@ bool cli_is_named_etcd(const char *program)
     return strcmp(slash == NULL ? program : slash + 1, "etcd") == 0;
 }
 
+/* This fits a terminal of 80 columns and 24 lines. */
+static void print_everyday(struct cli *cli)
+{
+    static const struct cli_command *const everyday[] = {
+        &cli_put,    &cli_get,        &cli_del,          &cli_watch,          &cli_export,
+        &cli_import, &cli_cluster_up, &cli_cluster_down, &cli_cluster_engine, &cli_status,
+        &cli_why};
+    cli_print(cli, "synod - %s\n\nUsage: synod COMMAND [ARGUMENT...] [FLAG...]\n\n", synod.summary);
+    for (size_t i = 0; i < ARRAY_SIZE(everyday); i++) {
+        cli_print(cli, "  %-14s %s\n", everyday[i]->name, everyday[i]->summary);
+    }
+    cli_print(cli, "\n'synod help' lists all commands, and 'synod help COMMAND' explains one.\n");
+}
+
 static int dispatch(struct cli *cli, int argc, char **argv)
 {
     if (argc > 0 && cli_is_named_etcd(argv[0])) {
@@ -324,7 +338,7 @@ static int dispatch(struct cli *cli, int argc, char **argv)
         return run_command(cli, argc, argv);
     }
     if (argc < 2) {
-        cli_print_help(cli, NULL, NULL);
+        print_everyday(cli);
         return CLI_USAGE;
     }
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0) {

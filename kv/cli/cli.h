@@ -10,8 +10,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "net/tls/tls_channel.h"
-
 enum cli_exit {
     CLI_OK = 0,          /* also a get of a key that is not there */
     CLI_REFUSED = 1,     /* the server said no; status, cluster: something is not as it should be */
@@ -24,10 +22,8 @@ enum cli_exit {
 
 /* What the main knows and nobody below it asks for. Borrowed. */
 struct cli_env {
-    const char *endpoints;     /* SYNOD_ENDPOINTS, or NULL */
     const char *user;          /* SYNOD_USER, or NULL */
     const char *password;      /* SYNOD_PASSWORD, or NULL */
-    struct tls_files tls;      /* SYNOD_CERT, SYNOD_KEY, SYNOD_CACERT */
     const char *notify_socket; /* NOTIFY_SOCKET, or NULL */
     uint64_t watchdog_us;      /* WATCHDOG_USEC, or 0 */
     const char *init_delay;    /* SYNOD_INIT_DELAY, or NULL */

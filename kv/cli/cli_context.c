@@ -12,6 +12,8 @@
 #include "base/text/shell.h"
 #include "consensus/consensus.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/cluster/local_nodes.h"
+#include "kv/cli/cluster/resolver.h"
 #include "kv/cli/terminal.h"
 #include "kv/config/config.h"
 #include "net/address.h"
@@ -22,10 +24,8 @@ static const char *const formats[] = {"simple", "json", "table", NULL};
 
 const struct cli_flag cli_common_flags[] = {
     [COMMON_HELP] = {"help", 'h', FLAG_SWITCH, NULL, "show this help", NULL},
-    [COMMON_ENDPOINTS] =
-        {"endpoints", 0, FLAG_TEXT, "LIST",
-         "servers to contact: HOST:PORT,... (default $SYNOD_ENDPOINTS, or " ENDPOINT_DEFAULT ")",
-         NULL},
+    [COMMON_ENDPOINTS] = {"endpoints", 0, FLAG_TEXT, "LIST", RESOLVER_ENDPOINTS_HELP, NULL},
+    [COMMON_DIR] = RESOLVER_FLAG_DIR,
     [COMMON_USER] = {"user", 0, FLAG_TEXT, "NAME", CLI_USER_HELP, NULL},
     [COMMON_PASSWORD] = {"password", 0, FLAG_TEXT, "TEXT", CLI_PASSWORD_HELP, NULL},
     [COMMON_CACERT] = CLI_FLAG_CACERT,
@@ -144,13 +144,7 @@ void cli_prompt(const char *what)
 
 const char *cli_getenv(const struct cli *cli, const char *name)
 {
-    const size_t size = strlen(name);
-    for (char *const *v = cli->env->variables; v != NULL && *v != NULL; v++) {
-        if (strncmp(*v, name, size) == 0 && (*v)[size] == '=' && (*v)[size + 1] != '\0') {
-            return *v + size + 1;
-        }
-    }
-    return NULL;
+    return resolver_variable(cli->env->variables, name);
 }
 
 void cli_flush(struct cli *cli)
@@ -240,14 +234,22 @@ struct tls_files cli_cert_files(struct cli *cli, const char *dir, const char *ki
                                .ca = cli_format(cli, "%s/ca.crt", dir)};
 }
 
-/* The flags of cli->aim that this command lacks, for a shell; "" if it talks to no server. */
+/* Returns the flags that a printed command lacks to reach this cluster, quoted for a shell. */
 static const char *missing_flags(struct cli *cli, const char *line)
 {
     char first[32] = "";
     char second[32] = "";
     const char *flags = "";
     (void) sscanf(line, "'synod %31s %31s", first, second); /* what is missing stays empty */
+    if (cli->command == NULL || strstr(line, " --dir ") != NULL) {
+        return "";
+    }
     const struct cli_command *command = cli_command_find(cli->program, first, second);
+    if (command != NULL && command->local != 0 && cli->command->client) {
+        const char *dir = cli->aim[COMMON_DIR];
+        dir = dir ? dir : local_nodes_owner(&cli->arena, cli->endpoints, cli->endpoints_count);
+        return cli_format(cli, " --dir %s", shell_word(dir != NULL ? dir : "ITS_DIRECTORY").text);
+    }
     for (uint32_t i = 0; command != NULL && command->client && i < COMMON_COUNT; i++) {
         const char *flag = cli_format(cli, " --%s ", cli_common_flags[i].name);
         const char *value = cli->aim[i];

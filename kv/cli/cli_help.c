@@ -6,8 +6,9 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/cli/cluster/cluster.h"
-#include "kv/cli/cluster/local_nodes.h"
+#include "kv/cli/cluster/resolver.h"
 #include "kv/cli/terminal.h"
+#include "kv/datadir/node_dir.h"
 
 bool cli_print_help(struct cli *cli, const struct cli_command *command, const char *word)
 {
@@ -85,11 +86,9 @@ static void offer_nodes(const struct cli_line *l, enum cli_word kind)
     struct cli *cli = l->ctx;
     const char *dir = l->dir != NULL ? l->dir : cluster_default_dir(cli);
     struct config *config = NULL;
-    if (l->command->client && l->dir == NULL) {
-        const char *given = cli_getenv(cli, "SYNOD_ENDPOINTS");
-        const bool remote =
-            l->endpoints || (given != NULL && strstr(given, ENDPOINT_DEFAULT) == NULL);
-        dir = remote ? NULL : local_nodes_add(cli);
+    const bool client = l->command == NULL || l->command->client;
+    if (l->dir == NULL && l->config == NULL && (client || !node_dir_has(dir, "cluster.yaml"))) {
+        dir = l->endpoints != NULL ? NULL : resolver_reached(&cli->arena, cli->env->variables);
     }
     if (dir == NULL ||
         config_load(l->config != NULL ? l->config : cli_format(cli, "%s/cluster.yaml", dir),

@@ -54,6 +54,7 @@ extern const struct cli_flag cli_common_flags[];
 enum cli_common {
     COMMON_HELP,
     COMMON_ENDPOINTS,
+    COMMON_DIR,
     COMMON_USER,
     COMMON_PASSWORD,
     COMMON_CACERT,
@@ -71,6 +72,7 @@ struct cli {
     const struct cli_env *env;
     const struct cli_program *program;
     const struct cli_command *command;
+    const char *retyped;  /* its line without the common flags; NULL if that may hold a secret */
     struct buf out;       /* stdout, see cli_flush */
     uint32_t columns;     /* the width of the terminal at stdout; 0: the bytes stay exact */
     bool out_failed;      /* nobody reads it any more, or the disk is full */
@@ -100,7 +102,7 @@ struct cli {
 
 uint64_t cli_now_ms(void); /* monotonic */
 
-/* The text, with cli->aim added to each 'synod COMMAND' in it that talks to servers. So a pasted
+/* The text, with cli->aim added to each 'synod COMMAND' in it that needs a cluster. So a pasted
  * command reaches this cluster and no other. It lives as long as the command. */
 const char *cli_aimed(struct cli *cli, const char *text);
 

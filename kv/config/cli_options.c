@@ -165,6 +165,11 @@ static const char *habit_advice(const char *who, const struct cli_flag *flags, u
         return strcmp(who, "synod export") == 0 ? "it prints JSON; to write a file, use > FILE"
                                                 : "for JSON, give -w json";
     }
+    for (uint32_t i = 0; i < count && strcmp(name, "--node") == 0; i++) {
+        if (strcmp(flags[i].name, "endpoints") == 0) {
+            return "to ask one node, give its name or address with --endpoints";
+        }
+    }
     if (formats && strcmp(name, "--hex") == 0) {
         return "-w json shows bytes in base64, and 'synod get --raw' prints them as they are";
     }

@@ -73,6 +73,11 @@ bool config_has_only_settings(struct bytes text, struct arena *a)
     return count > 0;
 }
 
+bool config_sets_log_store(struct bytes text, struct arena *a)
+{
+    return strstr(text_in(a, "\n%s", settings_of(text, a)), "\nstorage.log: ") != NULL;
+}
+
 /* Copies the lines of all sections but "cluster", except for the line with the number `omitted`. */
 static void copy_lines(struct bytes from, uint32_t omitted, struct buf *text)
 {

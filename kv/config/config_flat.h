@@ -11,6 +11,9 @@
 /* Whether the text sets something, but nothing in the section "cluster". */
 bool config_has_only_settings(struct bytes text, struct arena *a);
 
+/* Whether the text sets storage.log. */
+bool config_sets_log_store(struct bytes text, struct arena *a);
+
 /* Validates a text that need not list members. `file` names it in `error`. Errors: ERR_INVALID. */
 MUST_USE int config_check_settings(struct bytes text, const char *file, struct buf *error);
 

@@ -5,11 +5,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "base/mem.h"
+#include "kv/cli/cluster/resolver.h"
 #include "kv/client/cli_login.h"
-#include "kv/client/endpoints.h"
 #include "lab/cmd/cmd.h"
 #include "lab/page/table.h"
 #include "lab/verify/verify_show.h"
@@ -28,8 +29,8 @@ enum { PREFIX_MAX = 200 };
 static const char *const consistencies[] = {"l", "s", NULL};
 
 static const struct cmd_flag flags[] = {
-    {"endpoints", 0, FLAG_TEXT, "LIST",
-     .help = "HOST:PORT,... of up to 7 nodes ($SYNOD_ENDPOINTS)"},
+    {"endpoints", 0, FLAG_TEXT, "LIST", .help = "up to 7 nodes: " RESOLVER_ENDPOINTS_HELP},
+    RESOLVER_FLAG_DIR,
     {"duration", 0, FLAG_DURATION, "T", .help = "stop after this time (default: at Ctrl-C)",
      .least = SECOND_US, .most = VERIFY_DURATION_MAX_US},
     CMD_NUMBER("rate", 0, 1, 10000, "operations per second (" HELP_NUMBER(RATE) ")"),
@@ -58,8 +59,7 @@ static const struct cmd_flag flags[] = {
 struct setup {
     struct target_options target;
     struct cli_login login;
-    struct cli_args paths; /* This holds the paths in which a ~ was expanded. */
-    char *endpoints;
+    struct arena arena;
     uint64_t seed;
 };
 
@@ -73,16 +73,6 @@ static const char *text_or(const struct cmd_args *args, const char *flag, const 
 
 static int read_credentials(const struct cmd_args *args, struct setup *s, struct buf *error)
 {
-    struct tls_files *tls = &s->target.tls;
-    const char **paths[] = {&tls->ca, &tls->cert, &tls->key};
-    tls->ca = text_or(args, "cacert", getenv("SYNOD_CACERT"));
-    tls->cert = text_or(args, "cert", getenv("SYNOD_CERT"));
-    tls->key = text_or(args, "key", getenv("SYNOD_KEY"));
-    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
-        if (cli_expand_path("TLS", &s->paths, paths[i], error) != OK) {
-            return ERR_INVALID;
-        }
-    }
     const struct cli_login_texts given = {cmd_text(args, "user"), cmd_text(args, "password")};
     const struct cli_login_texts exported = {getenv("SYNOD_USER"), getenv("SYNOD_PASSWORD")};
     int err = cli_login_read(given, exported, &s->login, error);
@@ -94,14 +84,19 @@ static int read_credentials(const struct cmd_args *args, struct setup *s, struct
 static int read_setup(const struct cmd_args *args, struct setup *s, struct buf *error)
 {
     struct target_options *t = &s->target;
-    const char *endpoints = text_or(args, "endpoints", getenv("SYNOD_ENDPOINTS"));
     const char *prefix = text_or(args, "prefix", PREFIX);
-    if (endpoints == NULL) {
-        return cmd_wrong(error, "name the cluster's nodes, as in --endpoints " ENDPOINT_DEFAULT
-                                ",127.0.0.1:22379,127.0.0.1:32379");
-    }
-    s->endpoints = xstrdup(endpoints);
-    if (endpoints_split(s->endpoints, t->endpoints, &t->count, error) != OK) {
+    const struct resolver r = {
+        .who = "synod-sim verify",
+        .variables = environ,
+        .arena = &s->arena,
+        .endpoints = cmd_text(args, "endpoints"),
+        .dir = cmd_text(args, "dir"),
+        .tls.ca = cmd_text(args, "cacert"),
+        .tls.cert = cmd_text(args, "cert"),
+        .tls.key = cmd_text(args, "key"),
+        .running_only = true,
+    };
+    if (resolver_find(&r, t->endpoints, &t->count, &t->tls, error) != OK) {
         return ERR_INVALID;
     }
     if (t->count > SCENARIO_NODES_MAX) {
@@ -161,11 +156,16 @@ static void print_leftovers(const struct target *t, const struct verify_result *
         (void) puts("The keys are removed.");
         return;
     }
-    (void) printf("%s With the same endpoints, later run: synod del --prefix ",
+    (void) printf("%s With the same credentials, later run: synod del --prefix ",
                   r->cleared == 0 ? "The keys could NOT be removed."
                                   : "The keys are removed, but a silent node may still deliver "
                                     "late writes.");
     cmd_print_word(t->options->prefix, stdout);
+    (void) fputs(" --endpoints ", stdout);
+    for (uint32_t i = 0; i < t->options->count; i++) {
+        (void) fputs(i == 0 ? "" : ",", stdout);
+        cmd_print_word(t->options->endpoints[i], stdout);
+    }
     (void) putchar('\n');
 }
 
@@ -233,6 +233,7 @@ static int check(const struct cmd_args *args, struct target *t, uint64_t seed, s
 static int run(const struct cmd_args *args, struct buf *error)
 {
     struct setup setup = {0};
+    arena_init(&setup.arena, PATH_MAX, SIZE_MAX / 2);
     int code = read_setup(args, &setup, error);
     if (code == OK) {
         struct target target;
@@ -240,14 +241,14 @@ static int run(const struct cmd_args *args, struct buf *error)
         code = code != OK ? code : check(args, &target, setup.seed, error);
         target_close(&target);
     }
-    free(setup.endpoints);
+    arena_release(&setup.arena);
     return code;
 }
 
 const struct cmd cmd_verify = {
     .name = "verify",
     .about = "check a running cluster of Synod or etcd while you break it",
-    .usage = "--endpoints LIST [--duration T]",
+    .usage = "[--endpoints LIST | --dir DIR] [--duration T]",
     .description =
         "Reads and writes a running store with etcd's API, and prints a line each\n"
         "second. At the end it says whether the answers were linearizable and whether an\n"

@@ -286,6 +286,7 @@ def test_wrong_usage_is_one_line_and_2():
             (["cluster", "-w", "json", "engine"], "needs a subcommand"),
             (["engine", "raft"], "did you mean 'cluster engine'?"),
             (["cluster", "renew", "raft"], "synod cluster renew; see"),
+            (["cluster", "reset"], "did you mean 'cluster up --fresh'?"),
             (["delete", "a"], "did you mean 'del'?"),
             (["xyzzy"], "unknown command 'xyzzy'"),
             (["get", "a", "--prefx"], "did you mean --prefix?"),
@@ -345,6 +346,9 @@ def test_the_overview_names_every_command_and_the_exit_codes():
         assert f"  {command} " in text, command
     assert "Exit codes:" in text
     assert synod("--help").stdout.decode() == text
+    short = synod().stdout.decode().splitlines()
+    assert len(short) < 24 and max(map(len, short)) <= 80, short
+    assert "'synod help' lists all" in short[-1] and any(line.startswith("  put ") for line in short)
     assert synod("version").stdout.startswith(b"synod ")
 
 
@@ -540,7 +544,6 @@ def test_cluster_follows_its_members():
         shutil.rmtree(os.path.join(l.dir, "n1"))  # the only founder must not begin a second cluster
         up = l.up("--nodes", "1")
         assert b"has no data" in up.stderr and b"2 nodes are ready" in up.stdout, up
-        assert b"kill -9 0" not in up.stdout
         change("remove", "n1")
         wait_for(lambda: l.status().returncode == OK, "status to forget n1")
         expect(ask("get", "a"), OK, "a\n1\n")

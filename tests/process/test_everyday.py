@@ -196,7 +196,11 @@ def test_completion_knows_nodes_and_the_simulator(c):
     assert offered(sim, "sw") == ["sweep"]
     assert offered(sim, "run", "--eng") == ["--engine"]
     assert offered(sim, "run", "--engine", "m") == ["multipaxos"]
-    assert "crash-leader" in offered(sim, "compare", "crash-l")
+    for command in "compare", "run":
+        assert "crash-leader" in offered(sim, command, "crash-l")
+    for words in (SYNOD, "cluster", "up"), (sim, "run"):
+        assert offered(*words, "--store", "") == ["leveldb", "segments"]
+    assert offered(SYNOD, "--dir", c.dir, "--endpoints", "") == ["n1"]
 
 
 def test_the_default_endpoint_leads_to_its_local_cluster_and_no_other(c, tmp_path):

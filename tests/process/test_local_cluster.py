@@ -59,6 +59,8 @@ def test_a_minority_refuses_puts_and_serves_stale_reads_until_it_is_healed():
         leader, *followers = map(int, roles.groups())
         assert followers == [leader % 5 + 1, (leader + 1) % 5 + 1]
         assert len(faults(c[1])) == 1
+        assert "partition n1,n2 n3 n4 n5\n" in c.command("partition", "1", "2", "|", "3")
+        assert "partition n1,n2 n3,n4,n5\n" in c.command("partition", "1 2 | rest")
         c.command("heal")
         assert c.get("k", node=1) == "new"
 
@@ -67,7 +69,10 @@ def test_cuts_delays_and_pauses():
     with LocalCluster(engine="paxos") as c:
         c.command("up", "--detach")
         for words, code, text in (
-            ("isolate leader", REFUSED, "Basic Paxos has no leader"),
+            ("logs leader", OK, "Basic Paxos has no leader, so n1 stands in"),
+            ("pause n2 5s", USAGE, "give --for 5s"),
+            ("cut n1", USAGE, "an argument is missing"),
+            ("partition 1 | | 2", USAGE, "has no node ''"),
             ("stop n1 n9", USAGE, "has no node 'n9'"),
             ("partition n1,n2 n2", USAGE, "n2 cannot be in two groups"),
             ("partition all", USAGE, "affects no link"),

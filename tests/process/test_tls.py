@@ -342,8 +342,9 @@ def test_local_cluster_prints_commands_that_work():
         where = ["--dir", c.dir]
         try:
             printed = said(synod("cluster", "up", "--tls", "--detach", *where), OK, "ready")
-            assert "\n  make playground " in printed.split("cluster down")[-1], printed
-            script = printed.split("Next, in any terminal:")[1].split("  kill -9")[0]
+            script = printed.split("Next, in any terminal:")[1].split("  synod-bench")[0]
+            script += "etcdctl --endpoints $SYNOD_ENDPOINTS --cacert $SYNOD_CACERT --cert $SYNOD_CERT"
+            script += " --key $SYNOD_KEY get greeting"
             assert said(run("bash", "-ec", script), OK, "OK").count("greeting\nhello") == 2
             said(synod("cluster", "down", *where), OK, "stopped")
             said(synod("cluster", "up", "--detach", *where), OK, "https://")

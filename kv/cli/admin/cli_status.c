@@ -450,8 +450,8 @@ static const struct cli_flag status_flags[] = {
 /* The nodes of a local cluster are found in any order. The default endpoint stays first. */
 static void sort_rows(struct cli *cli, struct cli_node_status *rows)
 {
-    for (uint32_t i = 2; i < cli->endpoints_count; i++) {
-        for (uint32_t k = i; k > 1; k--) {
+    for (uint32_t i = 1; i < cli->endpoints_count; i++) {
+        for (uint32_t k = i; k > (cli->endpoints_given ? 0 : 1); k--) {
             const Api__ConfigurationMember *above = member_of(cli, rows, k - 1);
             const Api__ConfigurationMember *below = member_of(cli, rows, k);
             if (above == NULL || below == NULL || above->id <= below->id) {
@@ -474,7 +474,7 @@ static int run_status(struct cli *cli, const struct cli_args *args)
     if (code != CLI_OK) {
         return code;
     }
-    if (!cli->endpoints_given) {
+    if (!cli->endpoints_given || (cli->aim[COMMON_DIR] && !cli->aim[COMMON_ENDPOINTS])) {
         sort_rows(cli, rows);
     }
     if (cli->json) {

@@ -37,8 +37,8 @@ static void note_faults(struct cli *cli, const struct cli_node_status *rows)
     client_blocking_call(cli->client, &request, 1, &result);
     const Api__NodeView *view = cli_unpack(cli, &result, &api__node_view__descriptor);
     for (size_t i = 0; view != NULL && i < view->n_faults; i++) {
-        cli_note("note: the fault '%.300s' is active; 'synod cluster heal' ends it",
-                 view->faults[i]);
+        cli_note("note: the fault '%.300s' is active; %s ends it", view->faults[i],
+                 cli_aimed(cli, "'synod cluster heal'"));
     }
     blob_unref(empty);
 }

@@ -3,6 +3,7 @@
  *
  *     DIR/cluster.yaml    its configuration
  *     DIR/cluster.faults  the active faults, if there are any (net/peer/fault_list.h)
+ *     DIR/cluster.stopped exists while `cluster stop` has stopped all nodes
  *     DIR/NAME/           data of a node
  *     DIR/NAME.log        what it logs
  *     DIR/certs/          the files of `synod cert`, if its clients speak TLS
@@ -44,10 +45,13 @@ enum {
 };
 
 struct cluster {
-    struct cli *cli;
+    struct cli *cli;       /* NULL for the resolver, which uses only cluster_dir.c */
+    struct arena *arena;   /* holds all texts */
     const char *dir;       /* as the user wrote it */
     struct config *config; /* NULL: there is none yet */
     const char *engine;    /* that --engine asked for; NULL: none */
+    bool switches;         /* An existing cluster is switched to that engine. */
+    bool supervises;       /* cluster_start will wait for Ctrl-C. */
     bool tls;              /* --tls */
     const char *certs;     /* DIR/certs if it counts, else NULL */
     bool changed;          /* a node knows a later configuration than the first */
@@ -57,7 +61,7 @@ struct cluster {
 /* Returns the directory that commands use without --dir. */
 const char *cluster_default_dir(const struct cli *cli);
 
-/* Chooses c->dir by the flag --dir, and loads the cluster that must be there. The caller frees
+/* Chooses c->dir as resolver.h says, and loads the cluster that must be there. The caller frees
  * c->config in any case. Gives an enum cli_exit. */
 int cluster_open(struct cluster *c, const struct cli_value *dir);
 
@@ -77,8 +81,16 @@ const char *cluster_path(const struct cluster *c, const char *name, const char *
  * how many there are. */
 uint32_t cluster_directories(const struct cluster *c, const char *ret_names[NODES_MAX]);
 
-/* Replaces the members of c->config by those that DIR has now, each named as its directory. */
-void cluster_read_members(struct cluster *c);
+/* Replaces the members of c->config by those that DIR has now, each named as its directory.
+ * Returns a line for each member whose data is elsewhere, or NULL. */
+const char *cluster_read_members(struct cluster *c);
+
+/* Returns the scheme of the endpoints, and sets c->certs. *tls becomes root's files in DIR/certs,
+ * or empty without TLS. It stays if the cluster's file names its own certificates. */
+const char *cluster_choose_tls(struct cluster *c, struct tls_files *tls);
+
+/* Returns how many nodes run. */
+uint32_t cluster_running(const struct cluster *c);
 
 /* Reads the members, and sets cli->endpoints, cli->tls and c->certs. Returns an exit code. */
 int cluster_use_endpoints(struct cluster *c);
@@ -97,7 +109,7 @@ int64_t cluster_pid(const struct cluster *c, const char *name);
  * serve, and calls `ready`. Unless `detach`, it then watches those that it started until they end
  * or a signal stops them. Returns an exit code, and has explained any failure. */
 int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms,
-                  void (*ready)(const struct cluster *c, uint32_t running));
+                  int (*ready)(const struct cluster *c, uint32_t running));
 
 /* Stops all nodes. Gives an enum cli_exit. */
 int cluster_stop(struct cluster *c);
@@ -107,8 +119,8 @@ int cluster_stop(struct cluster *c);
 int cluster_start_one(struct cluster *c, uint32_t index);
 int cluster_stop_some(struct cluster *c, uint32_t set, bool kill);
 
-/* Prints the state of a cluster that is ready, and what the user can do next. */
-void cluster_welcome(const struct cluster *c, uint32_t running);
+/* Switches the engine if c->switches, and prints the greeting. Returns an exit code. */
+int cluster_welcome(const struct cluster *c, uint32_t running);
 
 /* These read, replace or forget the active faults, and give an enum cli_exit. */
 int cluster_load_faults(const struct cluster *c, struct fault_list *list);

@@ -17,7 +17,7 @@ enum { LOG_TAIL = 4096, PID_MAX = 20, COMMAND_LINE_MAX = 16384 };
 
 const char *cluster_path(const struct cluster *c, const char *name, const char *suffix)
 {
-    return cli_format(c->cli, "%s/%s%s", c->dir, name, suffix);
+    return text_in(c->arena, "%s/%s%s", c->dir, name, suffix);
 }
 
 /* Returns the process that has locked the file, in the terms of cluster_pid. */
@@ -42,15 +42,15 @@ static int64_t pid_in_file(const struct cluster *c, const char *name)
 {
     char text[COMMAND_LINE_MAX] = "";
     int64_t pid = 0;
-    (void) node_dir_read(c->dir, cli_format(c->cli, "%s.pid", name), (uint8_t *) text, PID_MAX);
+    (void) node_dir_read(c->dir, text_in(c->arena, "%s.pid", name), (uint8_t *) text, PID_MAX);
     text[strcspn(text, "\n")] = '\0';
     char *dir = cli_parse_number(text, &pid) == OK && pid > 1 ? realpath(c->dir, NULL) : NULL;
     if (dir == NULL) {
         return 0;
     }
-    const char *data_dir = cli_format(c->cli, "%s/%s", dir, name);
+    const char *data_dir = text_in(c->arena, "%s/%s", dir, name);
     free(dir);
-    size_t size = node_dir_read(cli_format(c->cli, "/proc/%lld", (long long) pid), "cmdline",
+    size_t size = node_dir_read(text_in(c->arena, "/proc/%lld", (long long) pid), "cmdline",
                                 (uint8_t *) text, sizeof text - 1);
     text[size] = '\0';
     bool serves = false;
@@ -88,7 +88,7 @@ bool cluster_is_new(const struct cluster *c)
 
 const char *cluster_last_log(const struct cluster *c, const char *name)
 {
-    char *tail = arena_alloc(&c->cli->arena, LOG_TAIL);
+    char *tail = arena_alloc(c->arena, LOG_TAIL);
     FILE *f = fopen(cluster_path(c, name, ".log"), "r");
     if (f == NULL) {
         return "";
@@ -132,7 +132,7 @@ uint32_t cluster_directories(const struct cluster *c, const char *ret_names[NODE
     }
     for (const struct dirent *e = readdir(list); e != NULL; e = readdir(list)) {
         if (count < NODES_MAX && has_joined(c, e->d_name)) {
-            ret_names[count++] = arena_strdup(&c->cli->arena, e->d_name);
+            ret_names[count++] = arena_strdup(c->arena, e->d_name);
         }
     }
     (void) closedir(list); /* nothing was written */
@@ -144,7 +144,7 @@ static struct config_address address_of(const struct cluster *c, const char *tex
     struct address_text host = {""};
     uint16_t port = 0;
     ERR_IGNORE(address_split(text, &host, &port)); /* the node says what is wrong */
-    return (struct config_address){arena_strdup(&c->cli->arena, host.text), port};
+    return (struct config_address) {arena_strdup(c->arena, host.text), port};
 }
 
 /* The member of `now` that runs from DIR/NAME; 0: none. Healing changes a member's id and
@@ -183,8 +183,9 @@ static struct config_member member_at(const struct cluster *c, const struct conf
                                    .client = address_of(c, m->client)};
 }
 
-void cluster_read_members(struct cluster *c)
+const char *cluster_read_members(struct cluster *c)
 {
+    const char *skipped = NULL;
     const char *names[NODES_MAX];
     uint32_t owners[NODES_MAX];
     uint32_t count = cluster_directories(c, names);
@@ -199,12 +200,12 @@ void cluster_read_members(struct cluster *c)
     }
     c->changed = now->number > 0;
     if (!c->changed) {
-        return;
+        return NULL;
     }
     for (uint32_t i = 0; i < count; i++) {
         owners[i] = owner(c, now, names[i]);
     }
-    struct config_member *members = arena_alloc(&c->cli->arena, count * sizeof *members);
+    struct config_member *members = arena_alloc(c->arena, count * sizeof *members);
     uint32_t found = 0;
     for (uint32_t rank = 0; rank < now->members.count; rank++) {
         uint32_t i = 0;
@@ -215,11 +216,38 @@ void cluster_read_members(struct cluster *c)
         if (i < count && !m->invited) {
             members[found++] = member_at(c, now, owners[i], names[i]);
         } else {
-            cli_note("member %u (%s) is skipped, because its data is not in %s",
-                     now->members.ids[rank], m->name,
-                     cluster_path(c, m->name[0] != '\0' ? m->name : "NAME", ""));
+            skipped =
+                text_in(c->arena, "%s\nmember %u (%s) is skipped, because its data is not in %s",
+                        skipped != NULL ? skipped : "", now->members.ids[rank], m->name,
+                        cluster_path(c, m->name[0] != '\0' ? m->name : "NAME", ""));
         }
     }
     c->config->cluster.members = members;
     c->config->cluster.members_count = found;
+    return skipped != NULL ? skipped + 1 : NULL;
+}
+
+const char *cluster_choose_tls(struct cluster *c, struct tls_files *tls)
+{
+    const char *certs = cluster_path(c, CLI_CERT_DIR, "");
+    if (c->tls || node_dir_has(certs, "ca.crt")) {
+        c->certs = certs;
+        tls->ca = cluster_path(c, CLI_CERT_DIR, "/ca.crt");
+        tls->cert = cluster_path(c, CLI_CERT_DIR, "/" CLI_CERT_USER "root.crt");
+        tls->key = cluster_path(c, CLI_CERT_DIR, "/" CLI_CERT_USER "root.key");
+    } else if (c->config->tls.cert[0] == '\0') {
+        *tls = (struct tls_files) {0};
+        return "";
+    }
+    return "https://";
+}
+
+uint32_t cluster_running(const struct cluster *c)
+{
+    const char *names[NODES_MAX];
+    uint32_t running = 0;
+    for (uint32_t i = cluster_directories(c, names); i-- > 0;) {
+        running += cluster_pid(c, names[i]) != 0;
+    }
+    return running;
 }

@@ -7,6 +7,7 @@
 
 #include "base/text/shell.h"
 #include "kv/cli/cluster/cluster.h"
+#include "kv/cli/cluster/resolver.h"
 #include "kv/config/config_flat.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/offline/migrate.h"
@@ -62,6 +63,7 @@ static bool is_prepared(const struct cluster *c)
 int cluster_load(struct cluster *c)
 {
     struct cli *cli = c->cli;
+    c->arena = &cli->arena;
     cli->timeout_ms = STATUS_TIMEOUT_MS;
     int err = config_load(cluster_path(c, "cluster", ".yaml"), &c->config, &cli->error);
     if (err != OK && err != ERR_NOT_FOUND && !is_prepared(c)) {
@@ -71,25 +73,36 @@ int cluster_load(struct cluster *c)
     return CLI_OK;
 }
 
+/* Returns advice on how to send this command to the cluster in `dir`, which may be NULL. */
+static const char *redirect(struct cli *cli, const char *dir)
+{
+    return dir == NULL ? "choose with --dir or $" CLUSTER_DIR_VARIABLE
+                       : cli_format(cli, "for the cluster that 'get' reaches, run '%s --dir %s'",
+                                    cli->retyped, shell_word(dir).text);
+}
+
 /* Clients follow $SYNOD_ENDPOINTS, so a user may believe that these commands do, too. Those that
  * scripts have long used with any endpoints only warn. */
-static int check_endpoints(const struct cluster *c)
+static int check_endpoints(const struct cluster *c, const char *reached)
 {
     struct cli *cli = c->cli;
-    const char *endpoints = cli->env->endpoints;
-    bool same = endpoints == NULL || endpoints[0] == '\0';
+    const char *endpoints = cli_getenv(cli, "SYNOD_ENDPOINTS");
+    bool same = endpoints == NULL;
     for (uint32_t i = 0; !same && i < c->config->cluster.members_count; i++) {
         const char *port = cli_format(cli, ":%u", c->config->cluster.members[i].client.port);
         const char *at = strstr(endpoints, port);
         same = at != NULL && strspn(at + strlen(port), "0123456789") == 0;
+    }
+    if (same && reached != NULL && cluster_running(c) == 0) {
+        cli_note("warning: the cluster in %s is down; %s", c->dir, redirect(cli, reached));
     }
     if (same) {
         return CLI_OK;
     }
     const char *text = cli_format(cli,
                                   "this command addresses the cluster in %s, but $SYNOD_ENDPOINTS "
-                                  "names another; choose with --dir or $" CLUSTER_DIR_VARIABLE,
-                                  c->dir);
+                                  "names another; %s",
+                                  c->dir, redirect(cli, reached));
     if ((cli->command->local & LOCAL_WARNS) == 0) {
         return cli_fail(cli, CLI_USAGE, "%s", text);
     }
@@ -102,6 +115,16 @@ int cluster_open(struct cluster *c, const struct cli_value *dir)
     struct cli *cli = c->cli;
     c->dir = dir->set ? dir->text : cluster_default_dir(cli);
     int code = cluster_load(c);
+    const char *reached = dir->set ? NULL : resolver_reached(c->arena, cli->env->variables);
+    if (code == CLI_OK && c->config == NULL && reached != NULL) {
+        if ((cli->command->local & LOCAL_HARMLESS) == 0) {
+            return cli_fail(cli, CLI_LOCAL, "there is no cluster in %s; %s", c->dir,
+                            redirect(cli, reached));
+        }
+        cli_note("note: using the cluster in %s", reached);
+        c->dir = reached;
+        code = cluster_load(c);
+    }
     if (code == CLI_OK && c->config == NULL) {
         code = cli_fail(cli, CLI_LOCAL,
                         "there is no cluster in %s: specify its directory with --dir, or create a "
@@ -110,29 +133,16 @@ int cluster_open(struct cluster *c, const struct cli_value *dir)
     }
     bool starts = (cli->command->local & LOCAL_STARTS) != 0;
     code = code != CLI_OK || !starts ? code : cluster_check_release(c);
-    return code != CLI_OK || dir->set ? code : check_endpoints(c);
-}
-
-/* Gives the scheme. For a file that names its own certificates, the environment names the user's.
- */
-static const char *use_tls(struct cluster *c)
-{
-    struct cli *cli = c->cli;
-    const char *certs = cluster_path(c, CLI_CERT_DIR, "");
-    if (c->tls || node_dir_has(certs, "ca.crt")) {
-        c->certs = certs;
-        cli->tls = cli_cert_files(cli, certs, CLI_CERT_USER, "root");
-    } else if (c->config->tls.cert[0] == '\0') {
-        cli->tls = (struct tls_files) {0};
-        return "";
-    }
-    return "https://";
+    return code != CLI_OK || dir->set ? code : check_endpoints(c, reached);
 }
 
 int cluster_use_endpoints(struct cluster *c)
 {
     struct cli *cli = c->cli;
-    cluster_read_members(c);
+    const char *skipped = cluster_read_members(c);
+    if (skipped != NULL) {
+        cli_note("%s", skipped);
+    }
     uint32_t count = c->config->cluster.members_count;
     if (count == 0) {
         return cli_fail(cli, CLI_LOCAL,
@@ -144,7 +154,7 @@ int cluster_use_endpoints(struct cluster *c)
         return cli_fail(cli, CLI_LOCAL, "the cluster in %s has more than %d nodes", c->dir,
                         (int) CLIENT_ENDPOINTS_MAX);
     }
-    const char *scheme = use_tls(c);
+    const char *scheme = cluster_choose_tls(c, &cli->tls);
     for (uint32_t i = 0; i < count; i++) {
         cli->endpoints[i] = cli_address(cli, scheme, &c->config->cluster.members[i].client);
     }

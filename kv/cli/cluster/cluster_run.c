@@ -19,6 +19,7 @@
 
 #include "base/mem.h"
 #include "kv/cli/cluster/cluster.h"
+#include "kv/datadir/node_dir.h"
 #include "net/address.h"
 #include "net/peer/fault_list.h"
 
@@ -30,6 +31,8 @@ enum {
     ADOPT_MS = 1000,
     FREE_POLLS = 20, /* a node that was killed lets go of its lock a moment before its ports */
 };
+
+#define STOPPED_FILE "cluster.stopped"
 
 struct node {
     const char *name;
@@ -52,6 +55,7 @@ struct run {
     const char *question; /* the path of the call that a node answers when it is ready */
     bool is_new;          /* no node of the folder has data */
     bool stopping;
+    bool waits;       /* All nodes are down, and a start is expected. */
     bool failed;      /* a node ended that should not */
     bool last_failed; /* the node that ended last was one of those */
 };
@@ -372,15 +376,43 @@ static uint32_t adopt(struct run *r)
     return look(r, true);
 }
 
+static void forget_stop(const struct cluster *c)
+{
+    (void) unlink(cluster_path(c, STOPPED_FILE, "")); /* Usually there is none. */
+}
+
+/* Returns whether `cluster stop` has stopped all nodes. Scripts may end `cluster up` with a plain
+ * `cluster stop all`, so without a terminal only --kill counts. */
+static bool expects_start(const struct cluster *c)
+{
+    uint8_t killed;
+    return c->cli->columns > 0 ? node_dir_has(c->dir, STOPPED_FILE)
+                               : node_dir_read(c->dir, STOPPED_FILE, &killed, 1) > 0;
+}
+
+static bool goes_on(struct run *r)
+{
+    const bool waited = r->waits;
+    const bool expected = expects_start(r->cluster);
+    const bool runs = adopt(r) > 0;
+    /* The file appears before a stop and disappears after a start, so one of the checks sees it. */
+    r->waits = !runs && (expected || expects_start(r->cluster));
+    if (r->waits && !waited) {
+        cli_note("all nodes are down; 'synod cluster start all%s' starts them, and Ctrl-C exits",
+                 cluster_dir_flag(r->cluster));
+        r->last_failed = false;
+    }
+    return runs || r->waits;
+}
+
 /* Waits until the nodes that this process started have ended or a signal comes. A requested stop
  * is a success, even if a node has crashed or was killed earlier. Gives an enum cli_exit. */
 static int watch(struct run *r)
 {
     int number = SIGCHLD;
     int code = CLI_OK;
-    cli_print(r->cluster->cli, "\nCtrl-C stops the nodes that were started here.\n");
     cli_flush(r->cluster->cli);
-    while (adopt(r) > 0 && (number == 0 || number == SIGCHLD)) {
+    while (goes_on(r) && (number == 0 || number == SIGCHLD)) {
         number = wait_signal(r, ADOPT_MS);
     }
     if (number != 0 && number != SIGCHLD) {
@@ -412,7 +444,7 @@ static int heed_faults(struct run *r)
 }
 
 int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms,
-                  void (*ready)(const struct cluster *c, uint32_t running))
+                  int (*ready)(const struct cluster *c, uint32_t running))
 {
     /* A linearizable read that needs no login: a node that answers also reaches a quorum. */
     struct run r = {.cluster = c, .question = CLIENT_AUTH_STATUS};
@@ -426,7 +458,9 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms,
         return code;
     }
     r.is_new = cluster_is_new(c);
+    const bool was_down = look(&r, false) == 0;
     uint32_t started = 0;
+    forget_stop(c);
     (void) prctl(PR_SET_CHILD_SUBREAPER, detach ? 0UL : 1UL); /* for adopt; else see tell_left */
     for (uint32_t i = 0; i < r.count && code == CLI_OK; i++) {
         code = r.nodes[i].pid == 0 ? check_addresses(&r, &r.nodes[i]) : CLI_OK;
@@ -435,7 +469,9 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms,
         if (r.nodes[i].pid != 0) {
             cli_note("%s is already running as process %" PRId64, r.nodes[i].name, r.nodes[i].pid);
         } else {
-            cli_note("starting %s", r.nodes[i].name);
+            if (!was_down) {
+                cli_note("starting %s", r.nodes[i].name);
+            }
             code = spawn(&r, &r.nodes[i]);
             started++;
         }
@@ -447,11 +483,12 @@ int cluster_start(struct cluster *c, bool detach, uint64_t wait_ms,
         (void) stop(&r, true, SIGTERM); /* that it failed is said already */
         return code;
     }
-    ready(c, look(&r, false));
+    c->supervises = !detach && started > 0;
+    code = ready(c, look(&r, false));
     /* A connection that does not react would delay the nodes' stop. */
     client_blocking_free(c->cli->client);
     c->cli->client = NULL;
-    if (!detach && started > 0) {
+    if (c->supervises) {
         return watch(&r);
     }
     return r.failed ? CLI_LOCAL : code;
@@ -468,6 +505,7 @@ int cluster_stop(struct cluster *c)
     if (code == CLI_OK && look(&r, false) == 0) {
         cli_note("no node of %s is running", c->dir);
     }
+    forget_stop(c);
     code = code != CLI_OK ? code : stop(&r, false, SIGTERM);
     return code != CLI_OK ? code : cluster_clear_faults(c);
 }
@@ -490,6 +528,7 @@ int cluster_start_one(struct cluster *c, uint32_t index)
     client_blocking_free(c->cli->client); /* an idle connection would delay the next stop */
     c->cli->client = NULL;
     if (code == CLI_OK) {
+        forget_stop(c);
         cli_note("%s runs as process %" PRId64, n->name, n->pid);
     } else if (code == CLI_TIMED_OUT) {
         cli_note("%s has process %" PRId64 "; if that hangs, 'synod cluster stop %s --kill%s' "
@@ -513,6 +552,14 @@ int cluster_stop_some(struct cluster *c, uint32_t set, bool kill)
         if (r.nodes[i].pid == 0) {
             cli_note("%s is not running", r.nodes[i].name);
         }
+    }
+    const uint32_t running = code == CLI_OK ? look(&r, false) : 0;
+    FILE *file = running > 0 && running == cluster_running(c)
+                     ? fopen(cluster_path(c, STOPPED_FILE, ""), "we")
+                     : NULL;
+    if (file != NULL) { /* If this fails, `cluster up` merely ends with its nodes. */
+        (void) fputs(kill ? "killed\n" : "", file);
+        (void) fclose(file);
     }
     return code == CLI_OK ? stop(&r, false, kill ? SIGKILL : SIGTERM) : code;
 }

@@ -70,8 +70,13 @@ int targets_look(struct targets *t)
 static void assign_roles(struct targets *t, const struct why_quorum *q)
 {
     uint32_t leader = 0;
-    while (leader < t->count && (t->members[leader].id != q->leader->id || !t->views[leader])) {
+    while (leader < t->count &&
+           (!t->views[leader] || (!q->leaderless && t->members[leader].id != q->leader->id))) {
         leader++;
+    }
+    if (q->leaderless && leader < t->count) {
+        cli_note("note: Basic Paxos has no leader, so %s stands in for one",
+                 t->members[leader].name);
     }
     for (uint32_t k = 0; leader < t->count && k < t->count; k++) {
         uint32_t i = (leader + k) % t->count;
@@ -100,16 +105,16 @@ static int find_roles(struct targets *t)
             }
         }
         const struct why_quorum q = why_quorum(&views);
-        if (q.witness != NULL && q.leader != NULL) {
+        if (q.witness != NULL && (q.leader != NULL || q.leaderless)) {
             assign_roles(t, &q);
         }
         if (t->roles_count > 0) {
             break;
         }
-        if (q.witness == NULL || q.leaderless || cli_now_ms() - began_ms >= LEADER_WAIT_MS) {
+        if (q.witness == NULL || cli_now_ms() - began_ms >= LEADER_WAIT_MS) {
             return cli_fail(t->cluster->cli, CLI_REFUSED,
-                            "%s has no leader, so no node has a role; choose among %s",
-                            q.leaderless ? "Basic Paxos" : "the cluster", targets_names(t, t->all));
+                            "the cluster has no leader, so no node has a role; choose among %s",
+                            targets_names(t, t->all));
         }
         uv_sleep(CLI_RETRY_MS);
     }
@@ -144,6 +149,14 @@ static int add_target(struct targets *t, const char *word, uint32_t *set)
         return CLI_OK;
     }
     const int64_t role = role_of(word);
+    const char *unused;
+    const bool is_time = id == 0 && cli_parse_value("", FLAG_DURATION, word, &id, NULL) == OK;
+    if ((is_time || strcmp(word, "for") == 0) &&
+        cli_flag_of(c->cli->program, c->cli->command, "--for", &unused) != NULL) {
+        return cli_fail(c->cli, CLI_USAGE,
+                        "'%.80s' is not a node; to end the fault later, give --for %.80s", word,
+                        is_time ? word : "TIME");
+    }
     if (role < 0) {
         return cli_fail(c->cli, CLI_USAGE,
                         "%s has no node '%.80s'; choose among %s, or say leader, follower, "

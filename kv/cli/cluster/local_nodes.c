@@ -15,6 +15,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "base/text/text.h"
 #include "kv/config/config.h"
 #include "kv/datadir/node_dir.h"
 #include "net/address.h"
@@ -26,27 +27,27 @@ struct local_node {
     const char *endpoint;
 };
 
-static bool shares_namespace(struct cli *cli, const char *process, const char *kind)
+static bool shares_namespace(struct arena *a, const char *process, const char *kind)
 {
     struct stat ours;
     struct stat theirs;
-    return stat(cli_format(cli, "/proc/self/ns/%s", kind), &ours) == 0 &&
-           stat(cli_format(cli, "%s/ns/%s", process, kind), &theirs) == 0 &&
+    return stat(text_in(a, "/proc/self/ns/%s", kind), &ours) == 0 &&
+           stat(text_in(a, "%s/ns/%s", process, kind), &theirs) == 0 &&
            ours.st_ino == theirs.st_ino;
 }
 
 /* The name is checked first, because reading the command line of a hung process can block. */
-static bool is_our_synod(struct cli *cli, const char *process)
+static bool is_our_synod(struct arena *a, const char *process)
 {
     struct stat owner;
     uint8_t name[sizeof "synod\n"];
     return stat(process, &owner) == 0 && owner.st_uid == geteuid() &&
            bytes_equal(bytes_of(name, node_dir_read(process, "comm", name, sizeof name)),
                        bytes_str("synod\n")) &&
-           shares_namespace(cli, process, "net") && shares_namespace(cli, process, "mnt");
+           shares_namespace(a, process, "net") && shares_namespace(a, process, "mnt");
 }
 
-static bool read_node(struct cli *cli, const char *process, struct local_node *ret_node)
+static bool read_node(struct arena *a, const char *process, struct local_node *ret_node)
 {
     char line[COMMAND_LINE_MAX] = "";
     char real[PATH_MAX];
@@ -61,15 +62,15 @@ static bool read_node(struct cli *cli, const char *process, struct local_node *r
     }
     /* A node with a list of addresses has no single endpoint. */
     if (dir == NULL || endpoint == NULL || strchr(endpoint, ',') != NULL ||
-        realpath(dir[0] == '/' ? dir : cli_format(cli, "%s/cwd/%s", process, dir), real) == NULL) {
+        realpath(dir[0] == '/' ? dir : text_in(a, "%s/cwd/%s", process, dir), real) == NULL) {
         return false;
     }
-    ret_node->dir = arena_strdup(&cli->arena, real);
-    ret_node->endpoint = arena_strdup(&cli->arena, endpoint);
+    ret_node->dir = arena_strdup(a, real);
+    ret_node->endpoint = arena_strdup(a, endpoint);
     return true;
 }
 
-static size_t find_nodes(struct cli *cli, struct local_node ret_nodes[FOUND_MAX])
+static size_t find_nodes(struct arena *a, struct local_node ret_nodes[FOUND_MAX])
 {
     size_t count = 0;
     DIR *list = opendir("/proc");
@@ -78,9 +79,9 @@ static size_t find_nodes(struct cli *cli, struct local_node ret_nodes[FOUND_MAX]
     }
     for (const struct dirent *e = readdir(list); e != NULL && count < FOUND_MAX;
          e = readdir(list)) {
-        const char *process = cli_format(cli, "/proc/%s", e->d_name);
-        if (isdigit((unsigned char) e->d_name[0]) && is_our_synod(cli, process) &&
-            read_node(cli, process, &ret_nodes[count])) {
+        const char *process = text_in(a, "/proc/%s", e->d_name);
+        if (isdigit((unsigned char) e->d_name[0]) && is_our_synod(a, process) &&
+            read_node(a, process, &ret_nodes[count])) {
             count++;
         }
     }
@@ -88,17 +89,16 @@ static size_t find_nodes(struct cli *cli, struct local_node ret_nodes[FOUND_MAX]
     return count;
 }
 
-bool local_nodes_list_default(struct cli *cli, const char *dir)
+bool local_nodes_list_default(struct arena *a, const char *dir)
 {
     struct config *config = NULL;
     bool found = false;
-    if (config_load(cli_format(cli, "%s/cluster.yaml", dir), &config, &cli->error) != OK) {
-        buf_clear(&cli->error);
+    if (config_load(text_in(a, "%s/cluster.yaml", dir), &config, NULL) != OK) {
         return false;
     }
     for (uint32_t i = 0; i < config->cluster.members_count && !found; i++) {
-        const char *endpoint = cli_address(cli, "", &config->cluster.members[i].client);
-        found = strcmp(endpoint, ENDPOINT_DEFAULT) == 0;
+        const struct config_address *at = &config->cluster.members[i].client;
+        found = strcmp(address_text(at->host, at->port).text, ENDPOINT_DEFAULT) == 0;
     }
     config_free(config);
     return found;
@@ -124,17 +124,39 @@ static bool default_is_vacant(void)
     return vacant;
 }
 
-static const char *find_owner(struct cli *cli, const struct local_node *nodes, size_t count)
+bool local_nodes_same(const char *endpoint, const char *address)
+{
+    const char *mark = strstr(endpoint, "://");
+    const size_t size = strlen("localhost:");
+    endpoint = mark != NULL ? mark + strlen("://") : endpoint;
+    if (strncmp(endpoint, "localhost:", size) == 0 && strncmp(address, "127.0.0.1:", size) == 0) {
+        endpoint += size;
+        address += size;
+    }
+    return bytes_equal(bytes_of(endpoint, strcspn(endpoint, "/")), bytes_str(address));
+}
+
+const char *local_nodes_owner(struct arena *a, const char *const *endpoints, uint32_t count)
+{
+    struct local_node nodes[FOUND_MAX];
+    const size_t found = find_nodes(a, nodes);
+    for (uint32_t k = 0; k < count; k++) {
+        for (size_t i = 0; i < found; i++) {
+            if (local_nodes_same(endpoints[k], nodes[i].endpoint)) {
+                return nodes[i].dir;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Returns the owner of the default endpoint while no node runs there. */
+static const char *find_absent_owner(struct arena *a, const struct local_node *nodes, size_t count)
 {
     const char *owner = NULL;
     for (size_t i = 0; i < count; i++) {
-        if (strcmp(nodes[i].endpoint, ENDPOINT_DEFAULT) == 0) {
-            return nodes[i].dir;
-        }
-    }
-    for (size_t i = 0; i < count; i++) {
         if ((owner == NULL || strcmp(owner, nodes[i].dir) != 0) &&
-            local_nodes_list_default(cli, nodes[i].dir)) {
+            local_nodes_list_default(a, nodes[i].dir)) {
             if (owner != NULL) {
                 return NULL;
             }
@@ -144,16 +166,30 @@ static const char *find_owner(struct cli *cli, const struct local_node *nodes, s
     return owner != NULL && default_is_vacant() ? owner : NULL;
 }
 
-const char *local_nodes_add(struct cli *cli)
+static int compare_endpoints(const void *first, const void *second)
+{
+    return strcmp(*(const char *const *) first, *(const char *const *) second);
+}
+
+uint32_t local_nodes_default(struct arena *a, bool running_only,
+                             const char *ret_endpoints[CLIENT_ENDPOINTS_MAX])
 {
     struct local_node nodes[FOUND_MAX];
-    const size_t count = find_nodes(cli, nodes);
-    const char *owner = find_owner(cli, nodes, count);
-    for (size_t i = 0; owner != NULL && i < count; i++) {
-        if (strcmp(nodes[i].dir, owner) == 0 && strcmp(nodes[i].endpoint, ENDPOINT_DEFAULT) != 0 &&
-            cli->endpoints_count < CLIENT_ENDPOINTS_MAX) {
-            cli->endpoints[cli->endpoints_count++] = nodes[i].endpoint;
+    const size_t found = find_nodes(a, nodes);
+    size_t at = 0;
+    while (at < found && strcmp(nodes[at].endpoint, ENDPOINT_DEFAULT) != 0) {
+        at++;
+    }
+    const char *owner = at < found ? nodes[at].dir : find_absent_owner(a, nodes, found);
+    const uint32_t first = running_only && owner != NULL && at == found ? 0 : 1;
+    uint32_t count = first;
+    ret_endpoints[0] = ENDPOINT_DEFAULT;
+    for (size_t i = 0; owner != NULL && i < found && count < CLIENT_ENDPOINTS_MAX; i++) {
+        if (i != at && strcmp(nodes[i].dir, owner) == 0) {
+            ret_endpoints[count++] = nodes[i].endpoint;
         }
     }
-    return owner;
+    qsort((void *) (ret_endpoints + first), count - first, sizeof *ret_endpoints,
+          compare_endpoints);
+    return count;
 }

@@ -1,6 +1,5 @@
 /*
- * local_nodes.h - finds the local cluster that owns the default endpoint, so that a command without
- * --endpoints still works while that one node is down.
+ * local_nodes.h - finds the local cluster that owns an endpoint.
  *
  * The nodes are found by their command lines in /proc, so nothing is stored that could go stale.
  * Only this user's processes in this network namespace count.
@@ -8,18 +7,27 @@
 #ifndef SYNOD_KV_CLI_CLUSTER_LOCAL_NODES_H
 #define SYNOD_KV_CLI_CLUSTER_LOCAL_NODES_H
 
-#include "kv/cli/cli_internal.h"
+#include "base/arena.h"
+#include "kv/client/endpoints.h"
 
 /*
- * Appends the cluster's other running nodes to cli->endpoints, and returns its directory.
+ * Lists the default endpoint and the other running nodes of its owner, and returns their number.
+ * With `running_only`, the default is left out if the owner's node there is down.
  *
  * A cluster owns the default endpoint if one of its nodes runs there. If nothing listens there, the
- * owner is the only running cluster whose file lists it. Without an owner, this returns NULL and
- * appends nothing, because a command must never fail over from one cluster to another.
+ * owner is the only running cluster whose file lists it. Without an owner, the list has only the
+ * default, because a command must never fail over from one cluster to another.
  */
-const char *local_nodes_add(struct cli *cli);
+uint32_t local_nodes_default(struct arena *a, bool running_only,
+                             const char *ret_endpoints[CLIENT_ENDPOINTS_MAX]);
+
+/* Returns the cluster directory of the first endpoint at which a node runs, or NULL. */
+const char *local_nodes_owner(struct arena *a, const char *const *endpoints, uint32_t count);
+
+/* Returns whether an endpoint, as a user has typed it, is this HOST:PORT. */
+bool local_nodes_same(const char *endpoint, const char *address);
 
 /* Returns whether the cluster's file in `dir` is valid, and gives a node the default endpoint. */
-bool local_nodes_list_default(struct cli *cli, const char *dir);
+bool local_nodes_list_default(struct arena *a, const char *dir);
 
 #endif

@@ -95,11 +95,12 @@ static void offer_values(const struct cli_line *l, enum cli_word kind, const cha
 
 static enum cli_word kind_of(const struct cli_flag *f)
 {
-    return strcmp(f->argument, "FILE") == 0 || strcmp(f->argument, "PATH") == 0   ? WORD_FILE
+    return strcmp(f->name, "scenario") == 0                                       ? WORD_SCRIPT
+           : strcmp(f->argument, "FILE") == 0 || strcmp(f->argument, "PATH") == 0 ? WORD_FILE
            : strcmp(f->argument, "DIR") == 0                                      ? WORD_DIR
            : strcmp(f->argument, "STORE") == 0                                    ? WORD_STORE
            : strcmp(f->argument, "ENGINE") == 0 || strcmp(f->name, "engine") == 0 ? WORD_ENGINE
-           : strcmp(f->name, "node") == 0                                         ? WORD_MEMBER
+           : strcmp(f->name, "node") == 0 || strcmp(f->name, "endpoints") == 0    ? WORD_MEMBER
                                                                                   : WORD_TEXT;
 }
 

@@ -19,6 +19,9 @@
 #include "kv/offline/snapshot_file.h"
 
 #define NODES_DEFAULT 3
+#define ELSEWHERE_OR_FRESH                                                                         \
+    "choose another directory with --dir, or delete the data and start over with --fresh (for "    \
+    "make: DIR=PATH or FRESH=1)"
 
 /* Replaces the file as a whole. */
 static int write_config(struct cluster *c, struct bytes text)
@@ -38,7 +41,9 @@ enum {
     UP_CONFIG,
     UP_NODES,
     UP_ENGINE,
+    UP_SWITCH_ENGINE,
     UP_STORE,
+    UP_DEFAULT_STORE,
     UP_FIRST_REVISION,
     UP_DIR,
     UP_BASE_PORT,
@@ -60,6 +65,11 @@ static const struct cli_flag up_flags[] = {
                    NULL},
     [UP_STORE] = {"store", 0, FLAG_TEXT, "STORE",
                   "store of a new cluster's log: segments (default) or leveldb", NULL},
+    [UP_SWITCH_ENGINE] = {"switch-engine", 0, FLAG_TEXT | FLAG_IN_FULL, "ENGINE",
+                          "like --engine, but also switches an existing cluster", NULL},
+    [UP_DEFAULT_STORE] = {"default-store", 0, FLAG_TEXT | FLAG_IN_FULL, "STORE",
+                          "like --store, unless DIR has a cluster or a setting names a store",
+                          NULL},
     [UP_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
                            "first revision of a new cluster (default " HELP_NUMBER(
                                DEFAULT_FIRST_REVISION) ")",
@@ -71,8 +81,8 @@ static const struct cli_flag up_flags[] = {
     [UP_TLS] = {"tls", 0, FLAG_SWITCH, NULL,
                 "require TLS and client certificates from now on; creates DIR/certs", NULL},
     [UP_DETACH] = {"detach", 'd', FLAG_SWITCH, NULL, "return when the cluster is ready", NULL},
-    [UP_FRESH] = {"fresh", 0, FLAG_SWITCH, NULL, "first delete all data in DIR, but no settings",
-                  NULL},
+    [UP_FRESH] = {"fresh", 0, FLAG_SWITCH, NULL,
+                  "first delete all data in DIR, but keep nodes, ports and settings", NULL},
     [UP_RESTORE] = {"restore", 0, FLAG_TEXT, "FILE", "bootstrap a new cluster from this snapshot",
                     NULL},
     [UP_KEEP_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
@@ -86,18 +96,37 @@ static const struct cli_flag up_flags[] = {
 /* As in cluster-configs/, where 2379 is node 1's. */
 static const uint16_t usual_ports[] = {2379, 22379, 32379, 42379, 52379, 62379, 12379};
 
+/* Returns the client port of node i, from 0, or 0 if there is none. A cluster that is not on the
+ * usual ports grows after its highest one, because the usual ones may belong to another cluster. */
+static int64_t choose_port(const struct config *old, const struct cli_value *base, uint32_t i)
+{
+    if (base->set) {
+        return base->number > 0 && base->number < UINT16_MAX ? base->number + 2 * i : 0;
+    }
+    bool usual = true;
+    int64_t highest = 0;
+    for (uint32_t k = 0; old != NULL && k < old->cluster.members_count; k++) {
+        const struct config_member *m = &old->cluster.members[k];
+        usual = usual && k < ARRAY_SIZE(usual_ports) && m->client.port == usual_ports[k];
+        highest = (int64_t) u64_max((uint64_t) highest, u64_max(m->client.port, m->peer.port));
+    }
+    if (usual) {
+        return i < ARRAY_SIZE(usual_ports) ? usual_ports[i] : 0;
+    }
+    return highest + 1 + 2 * ((int64_t) i - old->cluster.members_count);
+}
+
 /* Appends the line of node i, from 0. It keeps its addresses, unless the flags ask for new ones. */
 static int add_member(const struct cluster *c, const struct cli_value *v, uint32_t i,
                       struct buf *text)
 {
     const struct cli_value *base = &v[UP_BASE_PORT];
+    const int64_t port = choose_port(c->config, base, i);
     struct config_member m = {.peer.host = "127.0.0.1", .client.host = "127.0.0.1"};
-    if (!base->set && !v[UP_FRESH].set && c->config != NULL &&
-        i < c->config->cluster.members_count) {
+    if (!base->set && c->config != NULL && i < c->config->cluster.members_count) {
         m = c->config->cluster.members[i];
-    } else if (base->set ? base->number > 0 && base->number < UINT16_MAX - 2 * (int64_t) i
-                         : i < ARRAY_SIZE(usual_ports)) {
-        m.client.port = base->set ? (uint16_t) (base->number + 2 * i) : usual_ports[i];
+    } else if (port > 0 && port < UINT16_MAX) {
+        m.client.port = (uint16_t) port;
         m.peer.port = (uint16_t) (m.client.port + 1);
     } else {
         return cli_fail(c->cli, CLI_USAGE, "there is no port for node %u; give --base-port %s",
@@ -115,26 +144,25 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
 {
     struct cli *cli = c->cli;
     const struct cli_value *v = args->values;
-    int64_t nodes = v[UP_NODES].set                        ? v[UP_NODES].number
-                    : c->config == NULL || v[UP_FRESH].set ? NODES_DEFAULT
-                                                           : c->config->cluster.members_count;
+    int64_t nodes = v[UP_NODES].set     ? v[UP_NODES].number
+                    : c->config == NULL ? NODES_DEFAULT
+                                        : c->config->cluster.members_count;
     const char *engine = c->engine != NULL ? c->engine : DEFAULT_ENGINE;
     if (nodes < 1 || nodes > CLIENT_ENDPOINTS_MAX) {
         return cli_fail(cli, CLI_USAGE, "--nodes %lld: give a number from 1 to %d",
                         (long long) nodes, (int) CLIENT_ENDPOINTS_MAX);
     }
     uint64_t first = DEFAULT_FIRST_REVISION;
-    if (cli_check_engine(cli, engine) != CLI_OK ||
-        cli_first_revision(cli, &v[UP_FIRST_REVISION], &first) != CLI_OK) {
+    if (cli_first_revision(cli, &v[UP_FIRST_REVISION], &first) != CLI_OK) {
         return CLI_USAGE;
     }
     if (!v[UP_FRESH].set && !cluster_is_new(c)) {
         engine = c->config->cluster.engine; /* the file only says what the cluster began with */
         if (v[UP_FIRST_REVISION].set && first != c->config->cluster.first_revision) {
-            return cli_fail(cli, CLI_LOCAL,
-                            "the cluster in %s was bootstrapped at another revision; choose "
-                            "another directory with --dir",
-                            c->dir);
+            return cli_fail(
+                cli, CLI_LOCAL,
+                "the cluster in %s was bootstrapped at another revision; " ELSEWHERE_OR_FRESH,
+                c->dir);
         }
         first = c->config->cluster.first_revision;
     }
@@ -170,8 +198,8 @@ static int check_store(const struct cluster *c, const char *store, bool fresh)
         const char *found = store_kind_at(cluster_path(c, names[i], "/log"), store);
         if (strcmp(found, store) != 0) {
             return cli_fail(c->cli, CLI_LOCAL,
-                            "the cluster in %s has its log on %s, and only a new one can choose; "
-                            "give another directory with --dir (for make: DIR=PATH)",
+                            "the cluster in %s has its log on %s, and only a new one can "
+                            "choose; " ELSEWHERE_OR_FRESH,
                             c->dir, found);
         }
     }
@@ -188,17 +216,6 @@ static bool same_cluster(const struct config *a, const struct config *b)
                strcmp(a->cluster.members[i].name, b->cluster.members[i].name) == 0;
     }
     return same;
-}
-
-static bool runs(const struct cluster *c)
-{
-    bool found = false;
-    const char *names[NODES_MAX];
-    uint32_t count = cluster_directories(c, names);
-    for (uint32_t i = 0; i < count; i++) {
-        found = found || cluster_pid(c, names[i]) != 0;
-    }
-    return found;
 }
 
 /* Makes `text` the configuration of the directory. It changes nothing before all is checked. */
@@ -218,11 +235,10 @@ static int replace_config(struct cluster *c, struct bytes text, const char *orig
     if (!fresh && !cluster_is_new(c) && !same_cluster(c->config, wanted)) {
         code = cli_fail(cli, CLI_LOCAL,
                         "%s has the data of another cluster, '%s' (%u nodes): start "
-                        "that one with 'synod cluster up --dir %s', or choose another directory "
-                        "with --dir (for make: DIR=PATH)",
+                        "that one with 'synod cluster up --dir %s', " ELSEWHERE_OR_FRESH,
                         c->dir, c->config->cluster.name, c->config->cluster.members_count,
                         shell_word(c->dir).text);
-    } else if (runs(c)) {
+    } else if (cluster_running(c) > 0) {
         code = cli_fail(cli, CLI_LOCAL,
                         "a cluster is running in %s: stop it first, with 'synod cluster down --dir "
                         "%s'",
@@ -245,6 +261,7 @@ static int configure(struct cluster *c, const struct cli_args *args)
     bool made = v[UP_NODES].set || v[UP_ENGINE].set || v[UP_BASE_PORT].set ||
                 v[UP_FIRST_REVISION].set || store != NULL;
     bool fresh = v[UP_FRESH].set;
+    made = made || (c->switches && given == NULL && (fresh || cluster_is_new(c)));
     struct buf old;
     struct buf file;
     struct buf text;
@@ -268,6 +285,9 @@ static int configure(struct cluster *c, const struct cli_args *args)
     } else if ((given != NULL || exists) && !made && !partial) {
         ERR_IGNORE(buf_append_bytes(&text, source)); /* as large */
     } else {
+        if (store == NULL && c->config == NULL && !config_sets_log_store(source, c->arena)) {
+            store = v[UP_DEFAULT_STORE].text;
+        }
         code = store == NULL ? CLI_OK : check_store(c, store, fresh);
         code = code != CLI_OK ? code : make_text(c, args, &text);
         config_copy_settings(source, store, &c->cli->arena, &text);
@@ -337,11 +357,18 @@ static int run_up(struct cli *cli, const struct cli_args *args)
                         "--data-dir %s', or give another --dir",
                         c.dir, c.dir);
     }
+    c.switches = v[UP_SWITCH_ENGINE].set;
+    c.engine = v[c.switches ? UP_SWITCH_ENGINE : UP_ENGINE].text;
+    c.engine = c.engine != NULL ? cli_engine_name(c.engine) : NULL;
+    if (c.engine != NULL && cli_check_engine(cli, c.engine) != CLI_OK) {
+        return CLI_USAGE;
+    }
+    const bool had_dir = node_dir_has(c.dir, ".");
+    const bool had_file = node_dir_has(c.dir, "cluster.yaml");
     if (node_data_make_dirs(c.dir, &cli->failure) != OK) {
         error_advise(&cli->failure, "give a directory this user can write to (--dir)");
         return cli_fail_error(cli, CLI_LOCAL);
     }
-    c.engine = v[UP_ENGINE].set ? cli_engine_name(v[UP_ENGINE].text) : NULL;
     c.tls = v[UP_TLS].set;
     int code = cluster_load(&c);
     code = code != CLI_OK || v[UP_FRESH].set ? code : cluster_check_release(&c);
@@ -355,6 +382,13 @@ static int run_up(struct cli *cli, const struct cli_args *args)
     }
     const uint64_t wait_ms = v[UP_WAIT].set ? (uint64_t) v[UP_WAIT].number : CLUSTER_WAIT_S * 1000;
     code = code != CLI_OK ? code : cluster_start(&c, v[UP_DETACH].set, wait_ms, cluster_welcome);
+    /* Later commands would take what is left for the cluster that holds the ports. */
+    if (code == CLI_PORT_IN_USE && !had_file && cluster_is_new(&c)) {
+        (void) unlink(cluster_path(&c, "cluster", ".yaml"));
+    }
+    if (code != CLI_OK && !had_dir) {
+        (void) rmdir(c.dir); /* It stays unless it is empty. */
+    }
     config_free(c.config);
     return code;
 }
@@ -367,7 +401,7 @@ const struct cli_command cli_cluster_up = {
         "Starts a process for each node that is not running, waits until all are serving, and\n"
         "lists them. It then supervises the nodes it started: it reports any that exit, and\n"
         "Ctrl-C stops them. An existing cluster in DIR keeps its nodes, its data and, without\n"
-        "--base-port, its ports. It also keeps its engine; 'synod cluster engine' changes that.\n"
+        "--base-port, its ports. Without --switch-engine, it also keeps its engine.\n"
         "Membership changes are picked up if a new member joins with --data-dir DIR/NAME.\n\n"
         "A FILE without the section 'cluster' supplies only settings, and the flags the rest.\n",
     .examples = "  synod cluster up\n"

@@ -19,7 +19,7 @@
 #include "net/peer/fault_list.h"
 #include "proto/live.pb-c.h"
 
-enum { POLL_MS = 100, STOP_WAIT_MS = 10000 };
+enum { POLL_MS = 100, STOP_WAIT_MS = 10000, GROUPS_MAX = CLIENT_ENDPOINTS_MAX + 1 };
 enum { FAULT_DIR, FAULT_FOR, FAULT_BOTH };
 
 static const struct cli_flag fault_flags[] = {
@@ -105,17 +105,44 @@ static const char *links_of(const struct edit *e, struct sides s)
     return links;
 }
 
+/* Splits the arguments into groups. As in fault scripts, a "|" may separate them instead of spaces.
+ * Returns their number; more groups than nodes are an error that the first ones show. */
+static uint32_t read_groups(struct cli *cli, const struct cli_args *args, char *groups[GROUPS_MAX],
+                            bool *ret_bars)
+{
+    char *line = cli_format(cli, "%s", args->words[0]);
+    uint32_t count = 0;
+    for (uint32_t i = 1; i < args->words_count; i++) {
+        line = cli_format(cli, "%s %s", line, args->words[i]);
+    }
+    const bool bars = strchr(line, '|') != NULL;
+    while (line != NULL && count < GROUPS_MAX) {
+        char *group = strsep(&line, bars ? "|" : " ");
+        groups[count] = bars ? arena_strdup(&cli->arena, "") : group;
+        for (char *node; bars && (node = strtok_r(group, " ,", &group)) != NULL;) {
+            const char *comma = groups[count][0] != '\0' ? "," : "";
+            groups[count] = cli_format(cli, "%s%s%s", groups[count], comma, node);
+        }
+        count++;
+    }
+    *ret_bars = bars;
+    return count;
+}
+
 static int plan_partition(struct edit *e, const struct cli_args *args)
 {
     struct targets *t = &e->targets;
     const char *groups = "";
     const char *links = "";
+    char *words[GROUPS_MAX];
+    bool bars = false;
+    const uint32_t count = read_groups(e->cli, args, words, &bars);
     uint32_t rest = t->all;
-    for (uint32_t i = 0; i < args->words_count || rest != 0; i++) {
-        uint32_t group = rest;
-        bool named = i + 1 < args->words_count ||
-                     (i < args->words_count && (rest == 0 || strcmp(args->words[i], "rest") != 0));
-        int code = named ? targets_parse(t, &args->words[i], 1, &group) : CLI_OK;
+    for (uint32_t i = 0; i < count || rest != 0; i++) {
+        /* In the form of fault scripts, each node that is left out is isolated. */
+        uint32_t group = bars && i >= count ? rest & -rest : rest;
+        bool named = i + 1 < count || (i < count && (rest == 0 || strcmp(words[i], "rest") != 0));
+        int code = named ? targets_parse(t, &words[i], 1, &group) : CLI_OK;
         if (code != CLI_OK) {
             return code;
         }
@@ -134,8 +161,20 @@ static int plan_cut(struct edit *e, const struct cli_args *args)
 {
     struct targets *t = &e->targets;
     struct sides s = {.both = args->values[FAULT_BOTH].set};
-    int code = targets_parse(t, &args->words[0], 1, &s.from);
-    code = code != CLI_OK ? code : targets_parse(t, &args->words[1], 1, &s.to);
+    char *from = arena_strdup(&e->cli->arena, args->words[0]);
+    char *to = args->words_count > 1 ? args->words[1] : strstr(from, "->");
+    if (to == NULL) {
+        return cli_fail(e->cli, CLI_USAGE,
+                        "an argument is missing: give FROM TO, or 'FROM->TO' in quotes");
+    }
+    if (args->words_count == 1) { /* Fault scripts write A->B and A<->B. */
+        const bool both = to > from && to[-1] == '<';
+        to[both ? -1 : 0] = '\0';
+        to += strlen("->");
+        s.both = s.both || both;
+    }
+    int code = targets_parse(t, &from, 1, &s.from);
+    code = code != CLI_OK ? code : targets_parse(t, &to, 1, &s.to);
     if (code != CLI_OK) {
         return code;
     }
@@ -393,7 +432,7 @@ const struct cli_command cli_cluster_isolate = {
 const struct cli_command cli_cluster_cut = {
     FAULT_COMMAND(3, LOCAL_CHANGES),
     .name = "cluster cut",
-    CLI_WORDS("FROM TO", 2, 2, WORD_NODES),
+    CLI_WORDS("FROM TO", 1, 2, WORD_NODES),
     .summary = "cut links in one direction",
     .description =
         "Drops the messages that FROM sends to TO. Both may be lists.\n\n" CLUSTER_NODE_HELP,

@@ -11,6 +11,7 @@
 #include "base/text/json.h"
 #include "kv/cli/cluster/cluster_targets.h"
 #include "kv/cli/commands.h"
+#include "kv/cli/node/cli_review.h"
 #include "net/peer/fault_list.h"
 
 #define LINES_DEFAULT 20
@@ -155,10 +156,18 @@ static int start_each(const struct targets *t, uint32_t set, const struct cli_va
     struct cluster *c = t->cluster;
     const bool restarts = c->cli->command == &cli_cluster_restart;
     int result = CLI_OK;
+    for (const struct config_warning *w = c->config->warnings; w != NULL; w = w->next) {
+        cli_note("warning: %s: %s", w->place, w->text);
+    }
     for (uint32_t i = 0; i < t->count && !c->interrupted && (result == CLI_OK || !restarts); i++) {
         if (targets_has(set, i)) {
             int code = restarts ? cluster_stop_some(c, 1U << i, v[STOP_KILL].set) : CLI_OK;
             code = code != CLI_OK ? code : cluster_start_one(c, i);
+            const char *dir = cluster_path(c, t->members[i].name, "");
+            const char *warning = review_log_store(c->cli, c->config, dir);
+            if (warning != NULL) {
+                cli_note("warning: %s", warning);
+            }
             result = result != CLI_OK ? result : code;
         }
     }

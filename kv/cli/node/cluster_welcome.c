@@ -1,8 +1,7 @@
 /*
  * cluster_welcome.c - what `cluster up` prints once the nodes are ready. The commands in it can be
- * pasted into a shell in any directory.
+ * pasted into a shell in any directory. For three nodes, it has at most 15 lines.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +9,6 @@
 #include "base/text/shell.h"
 #include "kv/cli/cluster/cluster.h"
 #include "kv/cli/node/cli_review.h"
-#include "kv/datadir/node_dir.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/rpc.pb-c.h"
 
@@ -66,24 +64,26 @@ static void print_stores(const struct cluster *c, const struct cli_node_status *
     }
 }
 
-static void export_path(struct cli *cli, const char *variable, const char *path)
+static void assign_path(struct cli *cli, const char *variable, const char *path)
 {
     if (path != NULL) {
-        cli_print(cli, "  export %s=%.3000s\n", variable, quote(cli, absolute(cli, path)));
+        cli_print(cli, " %s=%.3000s", variable, quote(cli, absolute(cli, path)));
     }
 }
 
 static void print_exports(const struct cluster *c, const char *bin)
 {
     struct cli *cli = c->cli;
-    cli_print(cli, "\nNext, in any terminal:\n  export SYNOD_ENDPOINTS=");
+    cli_print(cli, "Next, in any terminal:\n  export SYNOD_ENDPOINTS=");
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         cli_print(cli, "%s%s", cli->endpoints[i], i + 1 < cli->endpoints_count ? "," : "\n");
     }
-    export_path(cli, CLUSTER_DIR_VARIABLE, c->dir);
-    export_path(cli, "SYNOD_CACERT", cli->tls.ca);
-    export_path(cli, "SYNOD_CERT", cli->tls.cert);
-    export_path(cli, "SYNOD_KEY", cli->tls.key);
+    cli_print(cli, "  export");
+    assign_path(cli, CLUSTER_DIR_VARIABLE, c->dir);
+    assign_path(cli, "SYNOD_CACERT", cli->tls.ca);
+    assign_path(cli, "SYNOD_CERT", cli->tls.cert);
+    assign_path(cli, "SYNOD_KEY", cli->tls.key);
+    cli_print(cli, "\n");
     if (strchr(cli->env->name, '/') != NULL) {
         cli_print(cli, "  export PATH=%.3000s:\"$PATH\"\n", quote(cli, bin));
     }
@@ -91,9 +91,10 @@ static void print_exports(const struct cluster *c, const char *bin)
 
 static void suggest(struct cli *cli, const char *program, const char *words, const char *purpose)
 {
-    cli_print(cli, "  %-40s # %s\n", cli_format(cli, "%s %.3000s", program, words), purpose);
+    cli_print(cli, "  %-56s # %s\n", cli_format(cli, "%s %.3000s", program, words), purpose);
 }
 
+/* `other_engine` is NULL, or an engine that was asked for and does not run. */
 static void print_commands(const struct cluster *c, const char *other_engine)
 {
     struct cli *cli = c->cli;
@@ -104,57 +105,69 @@ static void print_commands(const struct cluster *c, const char *other_engine)
     const char *program =
         quote(cli, strchr(cli->env->name, '/') != NULL ? slash + 1 : cli->env->name);
     const char *name = c->config->cluster.members[0].name;
-    const int64_t pid = cluster_pid(c, name);
     print_exports(c, bin);
-    cli_print(cli,
-              "  %s put greeting hello\n  %s get greeting\n  %s status\n"
-              "  etcdctl --endpoints $SYNOD_ENDPOINTS%s%s get greeting\n",
-              program, program, program, cli->tls.ca == NULL ? "" : " --cacert \"$SYNOD_CACERT\"",
-              cli->tls.cert == NULL ? "" : " --cert \"$SYNOD_CERT\" --key \"$SYNOD_KEY\"");
-    suggest(cli, program, cli_format(cli, "cluster engine %s", other_engine),
-            "changes the engine while it serves");
-    if (pid > 0) {
-        suggest(cli, "kill -9", cli_format(cli, "%" PRId64, pid),
-                cli_format(cli, "%s dies; try put and get again", name));
-        suggest(cli, program, cli_format(cli, "cluster start %s", name), "starts it again");
+    cli_print(cli, "  %s put greeting hello && %s get greeting\n", program, program);
+    if (other_engine == NULL) {
+        if (cli->endpoints_count > 1) {
+            suggest(cli, program, cli_format(cli, "cluster isolate %s --for 10s", name),
+                    "watch the live page");
+        }
+        suggest(cli, "synod-bench", "put --rate 200 --key-space 10 --duration 5m",
+                "fills the charts");
     }
-    if (cli->endpoints_count > 1) {
-        suggest(cli, program, cli_format(cli, "cluster isolate %s", name),
-                "cuts its links; see the live page");
-        suggest(cli, program, "cluster heal", "restores them");
-    }
-    suggest(cli, "synod-bench", "put --rate 200 --duration 5m", "fills the page's charts");
-    suggest(cli, program, "cluster down", "stops all nodes");
-    cli_print(cli, "\nTo watch the engines reach consensus in a browser:\n");
-    const char *tree = cli_format(cli, node_dir_has(bin, "../mk") ? "%s/.." : "%s/../..", bin);
-    if (node_dir_has(tree, "mk/playground.mk")) {
-        suggest(cli, "make playground -C", quote(cli, absolute(cli, tree)),
-                "writes build/playground.html");
+    if (c->supervises) {
+        cli_print(cli, "Ctrl-C stops the nodes that were started here.\n");
     } else {
-        cli_print(cli, "  synod-sim play\n");
+        suggest(cli, program, "cluster down", "stops all nodes");
+    }
+    if (other_engine != NULL) {
+        cli_print(cli,
+                  "The engine is not %s: this cluster has kept its own. To switch it:\n"
+                  "  %s cluster engine %s --dir %.3000s\n",
+                  other_engine, quote(cli, cli->env->name), other_engine,
+                  quote(cli, absolute(cli, c->dir)));
     }
 }
 
-void cluster_welcome(const struct cluster *c, uint32_t running)
+static int switch_engine(struct cli *cli, const char *engine)
+{
+    const Api__AuthStatusRequest probe = API__AUTH_STATUS_REQUEST__INIT;
+    struct client_request call = {.path = CLIENT_AUTH_STATUS, .timeout_ms = cli->timeout_ms};
+    Api__ChangeRequest request = API__CHANGE_REQUEST__INIT;
+    const Api__ConfigurationResponse *known = NULL;
+    cli->timeout_ms = CLUSTER_WAIT_S * UINT64_C(1000);
+    int code = cli_read_configuration(cli, false, &known);
+    if (code == CLI_OK) {
+        request.from = known->number;
+        request.engine = arena_strdup(&cli->arena, engine);
+        code = cli_change(cli, &request, "'synod cluster engine' shows which engine runs", &known);
+    }
+    cli->timeout_ms = call.timeout_ms;
+    /* After a linearizable read, a node shows the new engine and its leader. */
+    for (; code == CLI_OK && call.endpoint < (int32_t) cli->endpoints_count; call.endpoint++) {
+        (void) cli_try(cli, call, &probe.base); /* The table shows a node that fails. */
+    }
+    return code;
+}
+
+int cluster_welcome(const struct cluster *c, uint32_t running)
 {
     struct cli *cli = c->cli;
     struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
-    int code = cli_ask_status(cli, rows);
-    ASSERT(code == CLI_OK); /* the client is already connected */
+    int code = CLI_OK;
+    int asked = cli_ask_status(cli, rows);
+    if (asked == CLI_OK && c->switches && strcmp(c->engine, running_engine(cli, rows)) != 0) {
+        code = switch_engine(cli, c->engine);
+        asked = cli_ask_status(cli, rows);
+    }
+    ASSERT(asked == CLI_OK); /* the client is already connected */
     const char *engine = running_engine(cli, rows);
-    const char *other = strcmp(engine, "raft") == 0 ? "multipaxos" : "raft";
-    cli_print(cli, "\n%u node%s ready, engine %.60s; data and logs are in %s\n", running,
+    cli_print(cli, "%u node%s ready, engine %.60s; data and logs are in %s\n", running,
               running == 1 ? " is" : "s are", engine, c->dir);
     print_stores(c, rows);
-    cli_print(cli, "\n");
     cli_print_status(cli, rows);
-    if (c->engine != NULL && strcmp(c->engine, engine) != 0) {
-        other = c->engine;
-        cli_print(cli,
-                  "\nThe engine is not %s: a cluster that has data keeps the one it ran last.\n",
-                  other);
-    }
-    cli_print(cli, "\nThe live page, for a browser: %s%s/\n",
+    cli_print(cli, "The live page, for a browser: %s%s/\n",
               strstr(cli->endpoints[0], "://") == NULL ? "http://" : "", cli->endpoints[0]);
-    print_commands(c, other);
+    print_commands(c, c->engine != NULL && strcmp(c->engine, engine) != 0 ? c->engine : NULL);
+    return code;
 }

@@ -1,0 +1,135 @@
+"""Which cluster a command reaches, and what a second start does. Each test has a network of its own."""
+
+import contextlib
+import json
+import os
+import re
+import signal
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from machines import Namespace
+from synod_cluster import LOCAL, OK, PATIENCE, PORT_IN_USE, ROOT, SYNOD, UNREACHABLE, USAGE, synod, wait_for
+
+BIN = Path(SYNOD).resolve().parent
+
+
+class Shell:
+    def __init__(self, net: Namespace, home: Path) -> None:
+        self.net, self.home = net, home
+        unset = [f"-u{name}" for name in os.environ if name.startswith(("SYNOD_", "MAKE", "MFLAGS"))]
+        self.prefix = ["env", *unset, "-C", str(home), f"PATH={BIN}:{os.environ['PATH']}", "sh", "-ec"]
+
+    def __call__(self, line: str, code: int = OK) -> str:
+        result = self.net.attempt(*self.prefix, f"exec 2>&1; {line}")
+        assert result.returncode == code, result
+        return result.stdout
+
+    def make(self, variables: str, code: int = OK, env: str = "") -> str:
+        """Runs the last command of `make cluster`, so nothing is installed or built."""
+        recipe = self(f"{env} make -snC '{ROOT}' cluster BRIEF_SUBMAKE=: DETACH=1 {variables}")
+        return self(recipe[recipe.index("synod cluster up") :], code)
+
+
+@pytest.fixture
+def sh(tmp_path: Path) -> Iterator[Shell]:
+    with contextlib.ExitStack() as stack:
+        yield Shell(Namespace(stack, ["unshare", "--user", "--map-root-user", "--net"]), tmp_path)
+        for file in tmp_path.rglob("cluster.yaml"):
+            synod("cluster", "down", "--dir", file.parent)
+
+
+def printed(text: str) -> str:
+    return re.findall(r"'(synod cluster [^']*)'", text)[0]
+
+
+def test_flags_and_printed_commands_choose_between_two_clusters(sh: Shell) -> None:
+    sh("synod cluster up -d -n 1; synod cluster up -d -e paxos --dir 'a b' --base-port 4000")
+    sh("synod put k first --timeout 1m; SYNOD_ENDPOINTS=127.0.0.1:2379 synod --dir 'a b' put k second --timeout 1m")
+    for flags, value, node in ("--endpoints n1", "first", 1), ("--endpoints n2 --dir 'a b'", "second", 2):
+        assert sh(f"synod get k --raw --timeout 1m {flags}") == value
+        assert int(json.loads(sh(f"synod get k -w json --timeout 1m {flags}"))["header"]["member_id"]) == node
+    assert "has no node" in sh("synod get k --dir 'a b' --endpoints 127.0.0.1:2379", USAGE)
+    assert "has no node 'n2'" in sh("synod get k --endpoints n2", USAGE)
+    assert "with --dir" in sh("SYNOD_ENDPOINTS=127.0.0.1:1 synod get k --endpoints n1", USAGE)
+    assert "--endpoints" in sh("synod get k --node n1", USAGE)
+    assert "no cluster in" in sh("synod get k --dir .", LOCAL)
+    sh("synod import /dev/null --d; synod-bench get --d 1s --help; synod-sim verify --d 1s --help")
+
+    said = sh("SYNOD_CLUSTER_DIR='a b' synod cluster engine")
+    assert "runs raft" in said
+    assert "runs paxos" in sh(printed(said))
+    assert "secret" not in sh("SYNOD_CLUSTER_DIR='a b' synod put p secret --timeout 1m")
+    said = sh("SYNOD_ENDPOINTS=http://localhost:4002 synod cluster isolate n3 --for 1h", USAGE)
+    assert "fault: isolate n3 for 3600s" in sh(printed(said))
+    why = "synod why --endpoints 127.0.0.1:4000 || true"
+    sh(wait_for(lambda: re.search(r"'(synod cluster heal[^']*)'", sh(why)), "a finding")[1])
+    assert not (sh.home / "a b/cluster.faults").exists()
+
+
+def test_another_directory_finds_the_cluster_that_get_reaches(sh: Shell) -> None:
+    sh("synod cluster up -d -e paxos --dir one; synod cluster cut 'n2<->n3' --dir one")
+    sh("synod cluster up -d", PORT_IN_USE)
+    assert not (sh.home / "synod-data").exists()
+    assert "fault: cut n2 <-> n3" in sh("synod cluster status || true")
+    advice = [printed(sh(f"synod cluster {words}", LOCAL)) for words in ("down", "pause n1", "stop leader --kill")]
+    sh("synod cluster heal; test ! -e one/cluster.faults")
+    assert re.search(r"n1 \(process \d+\) stopped", sh(advice[-1]))
+    wait_for(lambda: sh("synod get k || true") == "", "n1 to release its port")
+    assert "n1 is not running" in sh("synod get k --endpoints n1", UNREACHABLE)
+    sh("synod-bench put --total 8 --timeout 1m")
+    said = sh("synod-sim verify --budget 10KiB --timeout 1m")
+    assert re.findall(r"node \d is (\S+)", said) == ["127.0.0.1:22379", "127.0.0.1:32379"]
+
+    sh("mkdir synod-data; cp one/cluster.yaml synod-data")
+    assert "no node is running" in sh("synod put k v --dir synod-data", UNREACHABLE)
+    assert printed(sh("synod cluster down")) == advice[0]
+
+
+def test_make_cluster_switches_the_engine_and_starts_over_only_on_request(sh: Shell) -> None:
+    said = sh.make("BASE_PORT=4000 NODES=1")
+    assert "the log on leveldb" in said
+    sh("synod put k v --dir synod-data --timeout 1m")
+    said = sh.make("", env="ENGINE=paxos FRESH=1")
+    assert "ready, engine raft" in said
+    assert "cluster engine paxos --dir" in said.splitlines()[-1]
+    sh("synod cluster down")
+    assert "ready, engine paxos" in sh.make("ENGINE=paxos")
+    sh("synod get k --fail --dir synod-data --timeout 1m; synod cluster down")
+    for variable in "NODES=3", "STORE=segments":
+        assert "FRESH=1" in sh.make(variable, LOCAL)
+    assert "give DIR" in sh(f"DIR=x make -snC '{ROOT}' cluster BRIEF_SUBMAKE=: FRESH=1", 2)
+
+    said = sh.make("FRESH=1 NODES=2 STORE=segments ENGINE=paxos")
+    assert "=127.0.0.1:4000,127.0.0.1:4002\n" in said
+    assert sh("synod get k --dir synod-data --timeout 1m") == ""
+    sh("synod cluster down")
+    said = sh.make("FRESH=1 ENGINE=paxos")
+    assert "=127.0.0.1:4000,127.0.0.1:4002\n" in said
+    assert "the log on segments" in said
+
+
+def test_make_cluster_keeps_the_store_of_a_directory_or_a_setting(sh: Shell) -> None:
+    sh("synod cluster up -d -n 1; mkdir set; echo 'storage: {log: segments}' >set/cluster.yaml")
+    for variables in "NODES=1", "NODES=1 DIR=set BASE_PORT=4000":
+        assert "the log on segments" in sh.make(variables)
+    assert "stays on segments" in sh("sed -i s/segments/leveldb/ set/cluster.yaml; synod cluster restart --dir set")
+
+
+@pytest.mark.parametrize("restarts", [True, False])
+def test_cluster_up_greets_briefly_and_outlasts_a_kill_of_all_nodes(sh: Shell, restarts: bool) -> None:
+    out = sh.home / "out"
+    out.touch()
+    up = subprocess.Popen([*sh.net.enter, *sh.prefix, f"exec '{BIN}/synod' cluster up -e paxos --tls >out 2>&1"])
+    wait_for(lambda: "Ctrl-C stops" in out.read_text(), "the greeting")
+    assert out.read_text().split("3 nodes are ready")[1].count("\n") <= 15
+    sh("synod put k v --dir synod-data --timeout 1m; synod cluster stop all --kill")
+    wait_for(lambda: "all nodes are down" in out.read_text(), "the notice")
+    sh("synod cluster start all" if restarts else "synod cluster down")
+    if restarts:
+        up.send_signal(signal.SIGINT)
+    assert up.wait(PATIENCE) == OK
+    assert "no node of synod-data is running" in sh("synod cluster down")
