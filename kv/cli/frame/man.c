@@ -47,11 +47,11 @@ static void head(struct buf *out, const char *name, int section, const char *sum
 static void put_flags(struct buf *out, const struct cli_flag *flags, uint32_t count)
 {
     for (const struct cli_flag *f = flags; count-- > 0; f++) {
-        text_add(out, ".TP\n");
+        text_add(out, ".TP\n\\fB");
         if (f->letter != 0) {
-            text_add(out, "\\fB\\-%c\\fR, ", f->letter);
+            text_add(out, "\\-%c, ", f->letter);
         }
-        put(out, "\\fB\\-\\-", f->name, "\\fR");
+        put(out, "\\-\\-", f->name, "\\fR");
         put(out, " \\fI", f->argument, "\\fR");
         put(out, "\n", f->help, f->kind & FLAG_REQUIRED ? " (required)\n" : "\n");
     }
