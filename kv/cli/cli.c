@@ -320,10 +320,12 @@ bool cli_is_named_etcd(const char *program)
 /* This fits a terminal of 80 columns and 24 lines. */
 static void print_everyday(struct cli *cli)
 {
-    static const struct cli_command *const everyday[] = {
-        &cli_put,    &cli_get,        &cli_del,          &cli_watch,          &cli_export,
-        &cli_import, &cli_cluster_up, &cli_cluster_down, &cli_cluster_engine, &cli_status,
-        &cli_why};
+    static const struct cli_command *const everyday[] = {&cli_put,          &cli_get,
+                                                         &cli_ls,           &cli_del,
+                                                         &cli_watch,        &cli_export,
+                                                         &cli_import,       &cli_cluster_up,
+                                                         &cli_cluster_down, &cli_cluster_engine,
+                                                         &cli_status,       &cli_why};
     cli_print(cli, "synod - %s\n\nUsage: synod COMMAND [ARGUMENT...] [FLAG...]\n\n", synod.summary);
     for (size_t i = 0; i < ARRAY_SIZE(everyday); i++) {
         cli_print(cli, "  %-14s %s\n", everyday[i]->name, everyday[i]->summary);

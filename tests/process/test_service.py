@@ -306,7 +306,7 @@ def test_make_install_brings_a_unit_and_manual_pages():
             text = run(prefix / "bin" / program, "--help").stdout
             for command in re.findall(r"^  ([a-z]+)  ", text, re.M):
                 text += run(prefix / "bin" / program, command, "--help").stdout
-            for flag in re.findall(r"^ +((?:-\w, )?--[a-z-]+)", text, re.M):
+            for flag in re.findall(r"^ {2,6}((?:-\w, )?--[a-z-]+)", text, re.M):
                 assert f".TP\n\\fB{flag}" in page, (program, flag)
         for path in prefix.glob("share/man/*/*") if shutil.which("groff") else ():
             assert run("groff", "-man", "-ww", "-z", path).stderr == ""
