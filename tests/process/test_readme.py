@@ -1,0 +1,109 @@
+# run-tests: long
+"""Runs the command blocks of the README as they are pasted, and checks what their comments say.
+
+They use fixed ports, so each case has a network namespace of its own. Their `make` builds nothing, and `make test`
+is left out because it runs the tests.
+"""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from synod_cluster import OK, PATIENCE, REFUSED, ROOT, SYNOD, Skip, wait_for
+
+BLOCKS = re.findall(r"^```\n(.*?)^```", Path(ROOT, "README.md").read_text(), re.M | re.S)
+START, BREAK, COMPARE, REPLACE = (block.replace("\\\n", "").splitlines() for block in BLOCKS)
+UNKNOWN = 4
+
+
+class Terminal:
+    def __init__(self, folder, namespace):
+        self.folder = folder
+        self.enter = ["nsenter", f"--target={namespace}", "--user", "--net", "--preserve-credentials", "bash", "-c"]
+        self.env = {"PATH": os.environ["PATH"], "MAKEFLAGS": "SUBMAKE=true BRIEF_SUBMAKE=true TRIALS=1"}
+
+    def run(self, line):
+        options = {"capture_output": True, "text": True, "timeout": 20 * PATIENCE}
+        return subprocess.run([*self.enter, line], cwd=self.folder, env=self.env, check=False, **options)
+
+    def paste(self, lines, expected):
+        """`expected` has the exit codes and a pattern for the output of each line with a comment, by that comment."""
+        for line in lines:
+            comment = line.partition("# ")[2]
+            codes, pattern = expected.pop(comment) if comment else ({OK}, "")
+            result = self.run(line)
+            assert result.returncode in codes and re.search(pattern, result.stdout + result.stderr), result
+        assert not expected
+
+    @contextlib.contextmanager
+    def running(self, line, ready):
+        """Runs the line until the block ends with Ctrl-C."""
+        log = self.folder / "output"
+        with log.open("w") as file:
+            command = ["env", "--default-signal=INT", *self.enter, line]
+            options = {"stdout": file, "stderr": file, "start_new_session": True}
+            process = subprocess.Popen(command, cwd=self.folder, env=self.env, **options)
+        try:
+            wait_for(lambda: ready in log.read_text() or process.poll() is not None, f"'{ready}'")
+            assert process.poll() is None, log.read_text()
+            yield
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGINT)
+            process.wait(PATIENCE)
+
+
+@pytest.fixture
+def terminal(tmp_path):
+    for name in "Makefile", "mk", "scripts", "base":
+        (tmp_path / name).symlink_to(Path(ROOT, name))
+    (tmp_path / "build").mkdir()
+    for name in "synod", "synod-bench", "synod-sim":
+        (tmp_path / "build" / name).symlink_to(Path(SYNOD).with_name(name))
+    hold = ["unshare", "--map-root-user", "--net", "sh", "-c", "ip link set lo up && echo && exec cat"]
+    with subprocess.Popen(hold, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as namespace:
+        if not namespace.stdout.readline():
+            raise Skip("needs a network namespace")
+        yield Terminal(tmp_path, namespace.pid)
+
+
+@pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
+def test_start_a_cluster_and_break_it(terminal, engine):
+    assert START[0].startswith("make cluster ") and START[-1].startswith("make test ")
+    first = START[0] if engine == "raft" else f"make cluster ENGINE={engine}"
+    with terminal.running(first, "ready"):
+        assert (terminal.folder / "synod-data/n1/log/CURRENT").exists(), "the log is not on LevelDB"
+        starting = {
+            "in another terminal": ({OK}, "^OK\n$"),
+            "or 'etcdctl get greeting', if you have it": ({OK}, "hello\n$"),
+            "shows the members and the leader": ({OK}, "(?s)n1.*n2.*n3.*" + ("leader" if engine != "paxos" else "")),
+        }
+        breaking = {
+            "n1 is now a minority": ({OK}, ""),
+            "fails: n1 has no quorum": ({REFUSED, UNKNOWN}, ""),
+            "n2 and n3 still serve": ({OK}, "^OK\n$"),
+            "asks for n1's stale copy: red": ({OK}, "red\n$"),
+            "kill -9; the others take over": ({OK}, ""),
+            "blue": ({OK}, "blue\n$"),
+            "names the missing node": ({REFUSED}, r"problem: n\d: unreachable"),
+        }
+        terminal.paste(START[1:-1] + BREAK, starting | breaking)
+        if engine == "raft":
+            assert terminal.run("build/synod get size --count-only").stdout == "0\n"
+            comparing = {
+                "runs all three under the same faults, and writes build/compare.html": ({OK}, "Multi-Paxos|multipaxos"),
+                "switches the running cluster to another engine": ({OK}, "multipaxos"),
+            }
+            terminal.paste(COMPARE, comparing)
+            assert (terminal.folder / "build/compare.html").exists()
+    assert terminal.run("ss --no-header --listening --tcp").stdout == "", "Ctrl-C has left a node running"
+
+
+def test_replace_etcd(terminal):
+    with terminal.running(*REPLACE, "serving clients"):
+        assert terminal.run("build/synod put k v --endpoints 127.0.0.1:12379 --timeout 1m").stdout == "OK\n"
