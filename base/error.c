@@ -80,6 +80,7 @@ void error_clear(struct error *e)
 {
     if (e != NULL) {
         e->code = OK;
+        e->number = 0;
         e->cause[0] = '\0';
         error_drop_advice(e);
     }

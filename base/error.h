@@ -20,6 +20,7 @@ enum { ERROR_TEXT_SIZE = 4096 };
 struct error {
     /* The enum err of the cause, or OK if there is none. A caller further up may return another. */
     int code;
+    int number; /* The errno of the cause, or 0 if nobody has recorded one. */
     char cause[ERROR_TEXT_SIZE];
     /* What this particular failure means for the user, and what to do about it. */
     char advice[ERROR_TEXT_SIZE];

@@ -310,7 +310,7 @@ out:
                   cause[0] != '\0'     ? cause
                   : err == ERR_VERSION ? newer
                                        : "it is damaged, or rows are missing");
-        store_advise(error, store_remedy(err));
+        store_advise(error, store_last_errno(data->state), store_remedy(err));
     }
     store_iter_free(it);
     return err;
@@ -667,8 +667,9 @@ static int reopen_state(const struct node_data_options *o, struct node_data *dat
     int err =
         store_open(o->state_store, data->state_path, &data->state_options, &data->state, error);
     if (err == OK && meta_hash(data->state) != judged) {
-        return STORE_FAIL(error, ERR_IO, "cannot read the same rows from %s a second time %s",
-                          data->state_path, store_last_error(data->state));
+        return STORE_FAIL_ERRNO(error, ERR_IO, store_last_errno(data->state),
+                                "cannot read the same rows from %s a second time %s",
+                                data->state_path, store_last_error(data->state));
     }
     if (err != ERR_CORRUPT) {
         return err;
@@ -726,7 +727,7 @@ int node_data_open(const struct node_data_options *o, struct node_data *ret_data
         (err = logstore_bump_incarnation(data.log, &data.incarnation)) != OK) {
         error_add(error, err, "data directory %s: %s: %s", o->dir, err_text(err),
                   logstore_last_error(data.log));
-        store_advise(error, store_remedy(err));
+        store_advise(error, logstore_last_errno(data.log), store_remedy(err));
     }
     if (err != OK) {
         data.log = o->log != NULL ? NULL : data.log;

@@ -39,7 +39,7 @@ static int read_failed(const struct node_data *data, int err, struct error *erro
 {
     error_add(error, err, "state database %s: read failed: %s: %s", data->state_path, err_text(err),
               store_last_error(data->state));
-    store_advise(error, REMEDY);
+    store_advise(error, store_last_errno(data->state), REMEDY);
     return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }
 
@@ -208,9 +208,10 @@ static int spare_add(struct node_data *data, const struct snapshot_job *job, str
         error_add(error, err, "snapshot in %s: write failed: %s: %s", data->spare_path,
                   err_text(err), store_last_error(spare->store));
         error_advise(error, "nothing is lost");
-        store_advise(error, err == ERR_NO_SPACE ? "make room for a peer's state next to this "
-                                                  "node's own and start the node again"
-                                                : REMEDY_DISK);
+        store_advise(error, store_last_errno(spare->store),
+                     err == ERR_NO_SPACE ? "make room for a peer's state next to this "
+                                           "node's own and start the node again"
+                                         : REMEDY_DISK);
     }
     return err;
 }
@@ -258,7 +259,7 @@ static int defragment(struct node_data *data, struct snapshot_job *job, struct e
     if (err_is_fatal(err)) {
         error_add(error, err, "state database %s: cannot defragment: %s: %s", data->state_path,
                   err_text(err), store_last_error(data->state));
-        store_advise(error, REMEDY_DISK);
+        store_advise(error, store_last_errno(data->state), REMEDY_DISK);
     }
     return err == ERR_AGAIN ? OK : err == ERR_CORRUPT ? ERR_UNREADABLE : err;
 }

@@ -22,6 +22,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "kv/disk/remedy.h"
 #include "kv/disk/store_internal.h"
 #include "kv/disk/store_kind.h"
 #include "kv/disk/values/store_values.h"
@@ -387,9 +388,15 @@ void store_base_release(struct store *s)
 
 void store_base_note(struct store *s, const char *text)
 {
+    store_base_note_errno(s, 0, text);
+}
+
+void store_base_note_errno(struct store *s, int number, const char *text)
+{
     pthread_mutex_lock(&s->error_lock);
     if (!s->error_set) {
         (void) snprintf(s->error, sizeof s->error, "%s", text); /* Cutting it is all right. */
+        s->error_number = number;
         s->error_set = true;
     }
     pthread_mutex_unlock(&s->error_lock);
@@ -408,6 +415,36 @@ const char *store_last_error(struct store *s)
     const char *text = s->error_set ? s->error : "";
     pthread_mutex_unlock(&s->error_lock);
     return text;
+}
+
+int store_last_errno(struct store *s)
+{
+    pthread_mutex_lock(&s->error_lock);
+    const int number = s->error_set ? s->error_number : 0;
+    pthread_mutex_unlock(&s->error_lock);
+    return number;
+}
+
+void store_advise(struct error *error, int number, const char *usual)
+{
+    if (error == NULL) {
+        return;
+    }
+    error->number = number;
+    switch (error->code == ERR_IO ? number : 0) {
+    case ENFILE:
+        error->default_advice = "raise the system's open file limit (fs.file-max)";
+        break;
+    case EMFILE:
+        error->default_advice = REMEDY_OPEN_FILES;
+        break;
+    case EACCES:
+    case EPERM:
+        error->default_advice = "check its owner and permissions";
+        break;
+    default:
+        error->default_advice = usual;
+    }
 }
 
 int store_value_give(struct bytes value, struct buf *ret_value)

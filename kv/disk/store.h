@@ -245,16 +245,20 @@ uint64_t store_value_files_size(struct store *s);
 /* What to do after this error of an open or a read; a static text. */
 const char *store_remedy(int err);
 
-/* Sets the default advice of `error`, which may be NULL, to the static text `usual`. If the cause
- * is a lack of file descriptors or of permissions, it advises on that instead. */
-void store_advise(struct error *error, const char *usual);
+/* Records the errno `number`, or 0, in `error`, which may be NULL, and sets the default advice to
+ * the static text `usual`. A lack of file descriptors or of permissions gets its own advice. */
+void store_advise(struct error *error, int number, const char *usual);
 
 /* Like FAIL, followed by store_advise with store_remedy(err). */
-#define STORE_FAIL(error, err, ...)                                                                \
-    (store_advise(error_add((error), (err), __VA_ARGS__), store_remedy(err)), (err))
+#define STORE_FAIL_ERRNO(error, err, number, ...)                                                  \
+    (store_advise(error_add((error), (err), __VA_ARGS__), (number), store_remedy(err)), (err))
+#define STORE_FAIL(error, err, ...) STORE_FAIL_ERRNO((error), (err), 0, __VA_ARGS__)
 
 /* The implementation's own words for its first fatal failure; "" when none. For the one log line
  * before stopping. Valid until close. Any thread. */
 const char *store_last_error(struct store *s);
+
+/* Returns the errno of the failure that store_last_error describes, or 0 if it has none. */
+int store_last_errno(struct store *s);
 
 #endif

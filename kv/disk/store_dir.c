@@ -37,9 +37,10 @@ static int dir_fail(struct error *error, const char *doing, const char *path, in
 {
     int rc = store_err_of_errno(number);
     error_add(error, rc, "cannot %s %s: %s", doing, path, strerror(number));
-    store_advise(error, rc == ERR_NO_SPACE ? "free space on that file system"
-                        : number == ENOENT ? "create the directory that should hold it"
-                                           : store_remedy(rc));
+    store_advise(error, number,
+                 rc == ERR_NO_SPACE ? "free space on that file system"
+                 : number == ENOENT ? "create the directory that should hold it"
+                                    : store_remedy(rc));
     return rc;
 }
 

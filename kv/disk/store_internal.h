@@ -26,6 +26,7 @@ struct store {
     pthread_mutex_t error_lock; /* readers and the writer may fail at the same time */
     bool error_set;             /* under error_lock; the text never changes after */
     char error[STORE_ERROR_MAX];
+    int error_number;
 };
 
 /* First member of every iterator. After each move the implementation fills in where it is. */
@@ -58,6 +59,8 @@ void store_base_release(struct store *s);
 
 /* Keeps `text` for store_last_error if it is the first. Any thread. */
 void store_base_note(struct store *s, const char *text);
+/* Works like store_base_note, and also keeps `number` for store_last_errno. */
+void store_base_note_errno(struct store *s, int number, const char *text);
 
 /* Drops that text, after an error that the store does not return. */
 void store_base_forget(struct store *s);

@@ -139,7 +139,7 @@ static void log_done(void *ctx, struct job *base)
             w->context, job->err, "log database in %s: write failed: %s: %s", w->context->dir->path,
             err_text(job->err), logstore_last_error(w->context->dir->data.log));
         error_advise(error, "this node has acknowledged nothing after it");
-        store_advise(error, REMEDY_DISK);
+        store_advise(error, logstore_last_errno(w->context->dir->data.log), REMEDY_DISK);
     } else if (job->kind == JOB_WRITE) {
         w->log_queued -= job->write->bytes;
         replica_log_stored(w->context->replica, job->write->id);
@@ -197,7 +197,7 @@ static void state_done(void *ctx, struct job *base)
                         w->context->dir->path, err_text(job->err),
                         store_last_error(w->context->dir->data.state));
         error_advise(error, "nothing is lost: the log has it");
-        store_advise(error, REMEDY_DISK);
+        store_advise(error, store_last_errno(w->context->dir->data.state), REMEDY_DISK);
     }
     metric_observe(&w->state_syncs, &disk_sync_bounds, job->sync_us);
     replica_state_flushed(w->context->replica, job->flush, job->err);
@@ -264,6 +264,8 @@ static void read_done(void *ctx, struct job *base)
                                  log ? "log" : "state", w->context->dir->path, err_text(job->err),
                                  log ? logstore_last_error(w->context->dir->data.log)
                                      : store_last_error(w->context->dir->data.state)),
+                     log ? logstore_last_errno(w->context->dir->data.log)
+                         : store_last_errno(w->context->dir->data.state),
                      REMEDY);
     }
     if (job->kind == JOB_FETCH) {

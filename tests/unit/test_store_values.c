@@ -2,6 +2,7 @@
  * test_store_values.c - value files: what goes into them, how their space returns, and how damage
  * shows. The contract, the crash points and the damage tests of a store cover them, too.
  */
+#include <errno.h>
 #include <glob.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -576,6 +577,13 @@ TEST(test_values_file_without_permission_is_not_blamed_on_the_disk)
     store_dir_close(files);
     assert_int_equal(rc, ERR_IO);
     assert_string_equal(error.default_advice, "check its owner and permissions");
+}
+
+TEST(test_values_advice_does_not_depend_on_the_words_of_a_path)
+{
+    (void) snprintf(path, sizeof path, "%.200s/%s/state", dir, strerror(EACCES));
+    assert_int_equal(reopen((struct store_options) {.create = true}), ERR_IO);
+    assert_string_equal(error.default_advice, "create the directory that should hold it");
 }
 
 TEST(test_values_open_without_file_descriptors_advises_raising_the_limit)

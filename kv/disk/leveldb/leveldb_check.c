@@ -475,7 +475,7 @@ static int walk_file(const char *file, struct leveldb_version *version, struct b
         rc = errno == ENOENT ? ERR_CORRUPT : ERR_IO;
         error_add(error, rc, "cannot read %s%s: %s", file,
                   batches == NULL ? ", which CURRENT names" : "", strerror(errno));
-        store_advise(error, store_remedy(rc));
+        store_advise(error, errno, store_remedy(rc));
         goto out;
     }
     for (;;) {
@@ -522,7 +522,7 @@ static int read_current(const char *path, char ret_file[PATH_SIZE], struct error
     size_t size = 0;
     FILE *f = fopen(file, "re");
     if (f == NULL && errno != ENOENT) { /* a lack of descriptors or of rights is no damage */
-        return STORE_FAIL(error, ERR_IO, "cannot read %s: %s", file, strerror(errno));
+        return STORE_FAIL_ERRNO(error, ERR_IO, errno, "cannot read %s: %s", file, strerror(errno));
     }
     if (f != NULL) {
         size = fread(text, 1, sizeof text - 1, f);
@@ -563,7 +563,7 @@ static int list_logs(const char *path, const struct leveldb_version *v, uint64_t
 {
     DIR *dir = opendir(path);
     if (dir == NULL) {
-        return STORE_FAIL(error, ERR_IO, "cannot list %s: %s", path, strerror(errno));
+        return STORE_FAIL_ERRNO(error, ERR_IO, errno, "cannot list %s: %s", path, strerror(errno));
     }
     size_t count = 0;
     const struct dirent *entry = NULL;
@@ -678,8 +678,8 @@ int leveldb_look(const char *path, const struct leveldb_visitor *visitor, struct
 static int cut_file(const char *file, uint64_t size, struct error *error)
 {
     if (truncate(file, (off_t) size) != 0) {
-        return STORE_FAIL(error, ERR_IO, "cannot truncate the torn end of %s: %s", file,
-                          strerror(errno));
+        return STORE_FAIL_ERRNO(error, ERR_IO, errno, "cannot truncate the torn end of %s: %s",
+                                file, strerror(errno));
     }
     return OK;
 }

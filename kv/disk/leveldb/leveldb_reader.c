@@ -10,6 +10,7 @@
  * One thread.
  */
 
+#include <errno.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -188,11 +189,12 @@ static void run_check(struct iter_reader *it, const struct run *run, int rc)
     if (rc == OK) {
         return;
     }
+    const int number = rc == ERR_IO ? errno : 0;
     struct error error = {0};
     leveldb_path(file, store_dir_path(s->dir), run->next[-1].number, "ldb");
     rc = leveldb_table_failed(file, run->file.damage, rc, &error);
     if (!store_salvaged(&s->salvage, rc, &error)) {
-        store_base_note(&s->base, error.cause);
+        store_base_note_errno(&s->base, number, error.cause);
         it->base.error = rc;
     }
 }

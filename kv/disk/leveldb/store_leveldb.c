@@ -141,26 +141,18 @@ const char *store_remedy(int err)
     }
 }
 
-/* LevelDB passes on an errno only as the C library's text for it, so that text is all that the
- * stores have in common. Nothing but the advice depends on it. */
-void store_advise(struct error *error, const char *usual)
+/* LevelDB passes on an errno only as the C library's text, at the end of its message. This finds
+ * the ones that store_advise tells apart, and returns 0 for all others. */
+static int errno_of_text(const char *text)
 {
-    static const struct {
-        int number;
-        const char *advice;
-    } causes[] = {
-        {ENFILE, "raise the system's open file limit (fs.file-max)"},
-        {EMFILE, REMEDY_OPEN_FILES},
-        {EACCES, "check its owner and permissions"},
-        {EPERM, "check its owner and permissions"},
-    };
-    for (size_t i = 0; error != NULL && i < ARRAY_SIZE(causes); i++) {
-        if (error->code == ERR_IO && contains(error->cause, strerror(causes[i].number))) {
-            error_set_default_advice(error, causes[i].advice);
-            return;
+    static const int numbers[] = {ENFILE, EMFILE, EACCES, EPERM};
+    const char *colon = strrchr(text, ':');
+    for (size_t i = 0; colon != NULL && colon[1] == ' ' && i < ARRAY_SIZE(numbers); i++) {
+        if (strcmp(colon + 2, strerror(numbers[i])) == 0) {
+            return numbers[i];
         }
     }
-    error_set_default_advice(error, usual);
+    return 0;
 }
 
 /* Keeps LevelDB's words, frees them, and gives the code. */
@@ -173,7 +165,7 @@ static int leveldb_fail(struct store_leveldb *s, char *text)
     if (rc == ERR_CORRUPT && store_last_error(&s->base)[0] == '\0') {
         leveldb_note_damage(store_dir_path(s->dir), &s->base, text);
     }
-    store_base_note(&s->base, text);
+    store_base_note_errno(&s->base, errno_of_text(text), text);
     leveldb_free(text);
     return rc;
 }
@@ -238,7 +230,7 @@ static int db_open(struct store_leveldb *s, struct error *error)
     s->db = NULL;
     int rc = err_of_text(text);
     error_add(error, rc, "cannot open %s: %s", store_dir_path(s->dir), text);
-    store_advise(error, store_remedy(rc));
+    store_advise(error, errno_of_text(text), store_remedy(rc));
     leveldb_free(text);
     return rc;
 }
@@ -313,7 +305,7 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
     if (!leveldb_found(store_dir_fd(s->dir))) {
         const char *text = strerror(errno);
         rc = store_err_of_errno(errno);
-        return STORE_FAIL(error, rc, "cannot create %s: %s", path, text);
+        return STORE_FAIL_ERRNO(error, rc, errno, "cannot create %s: %s", path, text);
     }
     rc = db_open(s, error);
     if (rc != OK) {
@@ -322,7 +314,8 @@ static int create_at(struct store_leveldb *s, const char *path, const struct sto
     if (initial != NULL) {
         rc = store_leveldb_write(&s->base, initial, true);
         if (rc != OK) {
-            return STORE_FAIL(error, rc, "cannot create %s: %s", path, store_last_error(&s->base));
+            return STORE_FAIL_ERRNO(error, rc, store_last_errno(&s->base), "cannot create %s: %s",
+                                    path, store_last_error(&s->base));
         }
     }
     leveldb_close(s->db);

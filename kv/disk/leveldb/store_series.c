@@ -77,7 +77,7 @@ static bool is_hidden(const struct store_series *s, struct bytes key)
 static int result_of(struct store_series *s, struct store *part, int rc)
 {
     if (err_is_fatal(rc)) {
-        store_base_note(&s->base, store_last_error(part));
+        store_base_note_errno(&s->base, store_last_errno(part), store_last_error(part));
     }
     return rc;
 }
@@ -307,7 +307,7 @@ static int explained(struct store_series *s, const char *path, int rc, struct er
     if (rc != OK) {
         error_add(error, rc, "cannot open %s: %s %s", path, err_text(rc),
                   store_last_error(&s->base));
-        store_advise(error, store_remedy(rc));
+        store_advise(error, store_last_errno(&s->base), store_remedy(rc));
     }
     return rc;
 }

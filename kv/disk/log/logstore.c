@@ -439,3 +439,8 @@ const char *logstore_last_error(struct logstore *s)
 {
     return store_last_error(s->store);
 }
+
+int logstore_last_errno(struct logstore *s)
+{
+    return store_last_errno(s->store);
+}

@@ -204,5 +204,7 @@ uint64_t logstore_disk_size(struct logstore *s);
 
 /* What the first fatal failure was, in words; "" when there was none. Valid until close. */
 const char *logstore_last_error(struct logstore *s);
+/* Returns the errno of the first fatal failure, or 0 if it has none. */
+int logstore_last_errno(struct logstore *s);
 
 #endif

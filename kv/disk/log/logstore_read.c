@@ -98,7 +98,7 @@ static int failed(struct logstore *s, struct error *error, int rc)
     const char *text = store_last_error(s->store);
     error_add(error, rc, "%s: cannot read the log: %s", s->path,
               text[0] != '\0' ? text : err_text(rc));
-    store_advise(error, store_remedy(rc == ERR_CORRUPT ? rc : ERR_IO));
+    store_advise(error, store_last_errno(s->store), store_remedy(rc == ERR_CORRUPT ? rc : ERR_IO));
     return rc;
 }
 

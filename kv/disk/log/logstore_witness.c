@@ -24,7 +24,7 @@ static int failed(struct logstore *s, const char *path)
     s->failure = store_err_of_errno(errno);
     (void) snprintf(line, sizeof line, "cannot %s %s: %s", s->read_only ? "read" : "write", path,
                     strerror(errno));
-    store_base_note(s->store, line);
+    store_base_note_errno(s->store, errno, line);
     pthread_mutex_lock(&s->store->write_lock);
     s->store->fatal = s->failure;
     pthread_mutex_unlock(&s->store->write_lock);
@@ -48,7 +48,7 @@ int logstore_tell_witness(struct logstore *s)
 
 static int explained(struct logstore *s, int rc, struct error *error)
 {
-    return STORE_FAIL(error, rc, "%s", logstore_last_error(s));
+    return STORE_FAIL_ERRNO(error, rc, logstore_last_errno(s), "%s", logstore_last_error(s));
 }
 
 int logstore_witness(struct logstore *s, const char *path, const struct node_key *key,

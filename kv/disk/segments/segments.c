@@ -70,7 +70,7 @@ static int failed(const struct segments *g, const char *doing, const char *name)
     char line[STORE_ERROR_MAX];
     (void) snprintf(line, sizeof line, "cannot %s %s/%s: %s", doing, store_dir_path(g->dir), name,
                     strerror(number));
-    store_base_note(g->owner, line);
+    store_base_note_errno(g->owner, number, line);
     return store_err_of_errno(number);
 }
 
@@ -360,7 +360,7 @@ static int explain(const struct segments *g, const char *path, int rc, struct er
 {
     if (rc != OK) {
         error_add(error, rc, "cannot open %s: %s", path, store_last_error(g->owner));
-        store_advise(error,
+        store_advise(error, store_last_errno(g->owner),
                      rc == ERR_NO_SPACE ? "free space on that file system" : store_remedy(rc));
     }
     return rc;

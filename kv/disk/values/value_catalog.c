@@ -84,8 +84,8 @@ int value_catalog_load(struct value_catalog *c, struct store *rows,
         rc = store_salvaged(&options->salvage, rc, error) ? OK : rc;
     }
     if (rc == OK && it->error != OK) {
-        rc = STORE_FAIL(error, it->error, "cannot open %s: %s", store_dir_path(c->dir),
-                        store_last_error(rows));
+        rc = STORE_FAIL_ERRNO(error, it->error, store_last_errno(rows), "cannot open %s: %s",
+                              store_dir_path(c->dir), store_last_error(rows));
     }
     store_iter_free(it);
     if (rc == OK && !options->read_only) {

@@ -115,8 +115,8 @@ static int call_failed(const struct store_dir *dir, uint64_t id, const char *doi
     const int number = errno;
     const int rc = store_err_of_errno(number);
     ASSERT(rc != OK);
-    return STORE_FAIL(error, rc, "cannot %s %s/%s: %s", doing, store_dir_path(dir),
-                      name_of(id).text, strerror(number));
+    return STORE_FAIL_ERRNO(error, rc, number, "cannot %s %s/%s: %s", doing, store_dir_path(dir),
+                            name_of(id).text, strerror(number));
 }
 
 /* ---- writing ---- */

@@ -83,7 +83,8 @@ int value_log_result(struct value_log *v, int rc, const struct error *error)
 {
     if (err_is_fatal(rc)) {
         const bool own = error != NULL && error->code != OK;
-        store_base_note(&v->base, own ? error->cause : store_last_error(v->rows));
+        store_base_note_errno(&v->base, own ? error->number : store_last_errno(v->rows),
+                              own ? error->cause : store_last_error(v->rows));
     }
     return rc;
 }
