@@ -283,6 +283,68 @@ TEST(test_replica_applying_waits_for_values)
     assert_string_equal(node_answer(12), "range count=1 more=0 [c=3 c=5 m=5 v=1 l=0] rev=5");
 }
 
+#define SWAP_OF(key, from)                                                                         \
+    API_TXN(API_IF(API_COMPARE_VALUE(key, EQUAL, from)), API_THEN(API_OP(API_PUT(key, "new"))))
+
+/* The last swap must see the change before it, and not the row that was fetched for it. */
+TEST(test_replica_compares_of_several_commands_share_a_fetch_even_without_a_cache)
+{
+    node.options.state.cache_bytes_max = 0;
+    start_with_values_on_disk();
+    assert_ok(node_write((struct replica_write_args) {.call = 10}, SWAP));
+    assert_ok(node_write((struct replica_write_args) {.call = 11}, SWAP_OF("b", "2")));
+    choose_call(12, SWAP_OF("b", "2"));
+    node_fetch_done();
+    assert_int_equal(node.fetches_count, 0);
+    assert_non_null(strstr(node_answer(11), "txn then"));
+    assert_non_null(strstr(node_answer(12), "txn else"));
+}
+
+TEST(test_replica_compares_of_later_entries_share_a_fetch_up_to_its_size_limit)
+{
+    static char value[400 * 1024];
+    static const char *const keys[] = {"b", "c", "d", "e", "f"};
+    memset(value, 'v', sizeof value - 1);
+    node.options.state.cache_bytes_max = 0;
+    start_with_values_on_disk();
+    for (uint32_t i = 0; i < 5; i++) {
+        node_put_now(20 + i, keys[i], value);
+    }
+    node_settle();
+    node_pass(2 * node.options.flush_us);
+    node_settle();
+    choose_call(9, SWAP);
+    for (uint32_t i = 0; i < 5; i++) {
+        choose_call(10 + i, SWAP_OF(keys[i], "other"));
+    }
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(node_answer(12) != NULL, i == 2);
+        assert_null(node_answer(13));
+        node_fetch_done();
+        node_turn();
+    }
+    assert_non_null(node_answer(14));
+}
+
+TEST(test_replica_compares_of_reads_share_a_fetch)
+{
+    start_with_values_on_disk();
+    for (uint64_t call = 10; call < 12; call++) {
+        const char *key = call == 10 ? "a" : "b";
+        const void *txn = API_TXN(API_IF(API_COMPARE_VALUE(key, EQUAL, "2")));
+        const struct replica_read_args args = {.call = call,
+                                               .deadline_us = node.now_us + 1000 * MS,
+                                               .tag = TAG_TXN,
+                                               .serializable = true,
+                                               .request = api_bytes(txn, &node.arena)};
+        assert_ok(replica_read(node.replica, &args));
+    }
+    node_turn();
+    node_fetch_done();
+    assert_int_equal(node.fetches_count, 0);
+    assert_non_null(strstr(node_answer(11), "txn then"));
+}
+
 /* Or a peer that started at that index would take this state for another one. */
 TEST(test_replica_half_an_entry_is_not_in_the_hash)
 {

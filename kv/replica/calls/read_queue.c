@@ -2,6 +2,7 @@
 #include "kv/replica/calls/read_queue.h"
 
 #include "base/mem.h"
+#include "kv/state/mvcc/read_ahead.h"
 #include "consensus/flow.h"
 
 enum {
@@ -212,16 +213,31 @@ static void rounds_finish(struct read_queue *q)
     }
 }
 
+/* Lists up to `count_max` of the ready reads, and returns their number. */
+static uint32_t list_ready(struct read_queue *q, uint32_t count_max, struct command *ret_reads)
+{
+    uint32_t count = 0;
+    for (struct list_node *node = list_first(&q->ready); node != NULL && count < count_max;
+         node = list_next(&q->ready, node)) {
+        const struct call *call = list_entry(node, struct call, node);
+        ret_reads[count++] =
+            (struct command) {.tag = call->tag, .payload = blob_bytes(call->request)};
+    }
+    return count;
+}
+
 static void look_ahead(struct read_queue *q)
 {
     struct command reads[STATE_AHEAD_MAX];
-    uint32_t count = 0;
-    for (struct list_node *node = list_first(&q->ready); node != NULL && count < STATE_AHEAD_MAX;
-         node = list_next(&q->ready, node)) {
-        const struct call *call = list_entry(node, struct call, node);
-        reads[count++] = (struct command) {.tag = call->tag, .payload = blob_bytes(call->request)};
-    }
-    state_look_ahead(q->ctx->state, reads, count);
+    state_look_ahead(q->ctx->state, reads, list_ready(q, STATE_AHEAD_MAX, reads));
+}
+
+/* Fetches the rows that the first ready read waits for, and those of the reads after it. */
+static void fetch_wanted(struct read_queue *q)
+{
+    struct command reads[READ_AHEAD_MAX];
+    read_ahead_plan(q->ctx->state, reads + 1, list_ready(q, READ_AHEAD_MAX, reads) - 1);
+    row_fetcher_want(q->fetcher, WANTED_READ);
 }
 
 static bool may_evaluate(const struct read_queue *q)
@@ -291,7 +307,7 @@ int read_queue_run(struct read_queue *q)
         q->budget = q->paused ? 0 : q->budget; /* the commands that have waited come next */
         q->paused = false;
         if (err == ERR_AGAIN) {
-            row_fetcher_want(q->fetcher, WANTED_READ); /* the read is repeated with the rows */
+            fetch_wanted(q); /* the read is repeated with the rows */
             break;
         }
         work = state_work_done(state) - work + (err == OK ? result->work : 0);

@@ -3,6 +3,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "kv/state/mvcc/read_ahead.h"
 
 enum {
     COMMANDS_MAX = 1024,      /* applied in one turn, give or take an entry */
@@ -127,6 +128,36 @@ static void look_ahead(struct applier *a)
     state_look_ahead(a->ctx->state, commands, count);
 }
 
+/* Returns the value of a committed entry if it is in memory, or NULL. */
+static const struct value *entry_peek(const struct applier *a, uint64_t index)
+{
+    struct entry entry;
+    const uint64_t at = a->loaded.count == 0 ? 0 : index - a->loaded.entries[0].index;
+    if (at < a->loaded.count) {
+        return a->loaded.entries[at].value;
+    }
+    bool found = index <= log_commit(a->ctx->log) && log_entry(a->ctx->log, index, &entry) == OK;
+    return found ? entry.value : NULL;
+}
+
+/* Fetches the rows that the command before `cursor` waits for, and those of the next commands. */
+static void fetch_wanted(struct applier *a, size_t cursor)
+{
+    struct command next[READ_AHEAD_MAX];
+    const struct value *value = a->value;
+    uint32_t count = 0;
+    for (uint32_t entries = 1; value != NULL && u64_max(count, entries) < READ_AHEAD_MAX;) {
+        if (value_next(value, &cursor, &next[count])) {
+            count++;
+        } else {
+            value = entry_peek(a, state_applied(a->ctx->state) + ++entries);
+            cursor = 0;
+        }
+    }
+    read_ahead_plan(a->ctx->state, next, count);
+    row_fetcher_want(a->fetcher, WANTED_APPLY);
+}
+
 /* Ends the turn inside an entry. */
 static void entry_pause(struct applier *a)
 {
@@ -164,7 +195,7 @@ static int entry_commands(struct applier *a)
         }
         if (err == ERR_AGAIN) {
             context_mark(a->ctx, MARK_REPLICA_APPLY_WANTS_ROWS);
-            row_fetcher_want(a->fetcher, WANTED_APPLY);
+            fetch_wanted(a, cursor);
             a->paused = true;
         }
         if (err != OK) {

@@ -3,7 +3,7 @@
  *
  * Entries are applied in order, and only a limited number of commands in each turn. A command that
  * needs rows from the disk stops everything until they have come: nothing after it may be applied,
- * and no read is evaluated meanwhile.
+ * and no read is evaluated meanwhile. So the rows of the next commands are fetched with its own.
  *
  * The work of a turn is limited too, so a large delete takes many turns. Later commands wait for
  * it, while heartbeats and the rest of the turn go on.

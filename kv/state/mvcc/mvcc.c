@@ -55,6 +55,7 @@ static void mvcc_close(struct state *s)
     while (list_pop_front(&m->results) != NULL) {
     }
     mvcc_provided_clear(m);
+    read_ahead_clear(&m->ahead);
     index_free(m->index);
     records_release(&m->records);
     buf_release(&m->path);
@@ -199,8 +200,12 @@ int mvcc_record(struct mvcc *m, struct revision revision, struct row_record *ret
     if (bytes_empty(row)) {
         uint32_t i = provided_position(m, revision);
         if (!provided_at(m, i, revision)) {
-            want(m, revision);
-            return ERR_AGAIN;
+            struct blob **ahead = read_ahead_find(&m->ahead, revision);
+            if (ahead == NULL || *ahead == NULL) {
+                want(m, revision);
+                return ERR_AGAIN;
+            }
+            provided_add(m, revision, *ahead);
         }
         row = blob_bytes(m->provided[i].row);
     }
@@ -259,6 +264,10 @@ int state_provide(struct state *s, struct revision revision, struct blob *row)
             return err;
         }
         records_cache(&m->records, revision, row);
+    }
+    struct blob **ahead = read_ahead_find(&m->ahead, revision);
+    if (ahead != NULL && *ahead == NULL) {
+        *ahead = blob_ref(row);
     }
     provided_add(m, revision, row);
     return OK;

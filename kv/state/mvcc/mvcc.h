@@ -10,12 +10,14 @@
  *     mvcc_compact.c  compaction and the sweep behind it
  *     mvcc_history.c  the changes by revision, for watchers
  *     index*.c        keys and revisions, in memory
+ *     read_ahead.c    rows that the next requests will want
  *     records.c       rows in memory, by revision
  */
 #ifndef SYNOD_KV_STATE_MVCC_MVCC_H
 #define SYNOD_KV_STATE_MVCC_MVCC_H
 
 #include "kv/index/index.h"
+#include "kv/state/mvcc/read_ahead.h"
 #include "kv/state/mvcc/records.h"
 #include "kv/state/state_internal.h"
 
@@ -124,6 +126,8 @@ struct mvcc {
     /* While restoring. */
     struct revision restore_last;
     int64_t restore_next; /* the next revision above `compact`; none may lack */
+
+    struct read_ahead ahead;
 };
 
 /* ---- mvcc.c ---- */
