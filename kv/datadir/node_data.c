@@ -22,6 +22,7 @@
 #include "kv/datadir/node_move.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
+#include "kv/disk/store_fetch.h"
 #include "kv/state/rows.h"
 
 #define UNUSED_REMEDY                                                                              \
@@ -783,30 +784,31 @@ void node_data_close(struct node_data *data)
     *data = (struct node_data){0};
 }
 
+static bool is_next(struct revision a, struct revision b)
+{
+    return b.sub == 0 ? b.main == a.main + 1 : b.main == a.main && b.sub == a.sub + 1;
+}
+
 int node_fetch_rows(struct store *state, struct replica_fetch *fetch, struct blob **rows)
 {
-    enum { READ_AHEAD_BYTES = 1024 * 1024 };
-    struct buf row;
-    size_t bytes = 0;
-    int err = OK;
-    buf_init(&row, SIZE_MAX / 4);
-    for (uint32_t i = 0; i < fetch->count && err == OK; i++) {
-        uint8_t key[STATE_ROW_KEY_SIZE];
-        if (bytes >= READ_AHEAD_BYTES && fetch->count - i <= fetch->optional) {
-            fetch->count = i;
-            break;
-        }
-        state_row_key(fetch->revisions[i], key);
-        err = store_get(state, bytes_of(key, sizeof key), &row);
-        if (err == OK) {
-            rows[i] = blob_copy(buf_bytes(&row));
-            bytes += row.size;
-        } else if (err == ERR_NOT_FOUND) {
-            err = OK; /* compacted meanwhile; the replica knows what that means */
-        } else {
-            fetch->count = i + 1;
-        }
+    enum { NEAR_MAX = 256 }; /* Concurrent writers shuffle their keys by this many revisions. */
+    const struct revision *revisions = fetch->revisions;
+    struct store_key *keys = xmalloc(fetch->count * (sizeof *keys + STATE_ROW_KEY_SIZE));
+    uint8_t *key = (uint8_t *) (keys + fetch->count);
+    for (uint32_t i = 0; i < fetch->count; i++, key += STATE_ROW_KEY_SIZE) {
+        state_row_key(revisions[i], key);
+        const struct revision previous = revisions[i > 0 ? i - 1 : 0];
+        keys[i] =
+            (struct store_key) {.bytes = bytes_of(key, STATE_ROW_KEY_SIZE),
+                                .follows = is_next(previous, revisions[i]),
+                                .distant = llabs(revisions[i].main - previous.main) > NEAR_MAX};
     }
-    buf_release(&row);
+    struct store_fetch f = {.keys = keys,
+                            .rows = rows,
+                            .count = fetch->count,
+                            .optional = fetch->optional};
+    int err = store_fetch(state, &f);
+    fetch->count = f.done + (err != OK);
+    free(keys);
     return err;
 }

@@ -42,5 +42,8 @@ ssize_t direct_io_read(int fd, uint8_t *ret_data, size_t size, uint64_t offset)
     uint64_t from = offset - (offset % PAGE_SIZE_MAX);
     uint64_t length = offset + size + PAGE_SIZE_MAX - from;
     (void) posix_fadvise(fd, (off_t) from, (off_t) length, POSIX_FADV_DONTNEED); /* only advice */
+    if (from < offset) { /* Other readers may need the pages before the range. */
+        (void) posix_fadvise(fd, (off_t) from, (off_t) (offset - from), POSIX_FADV_WILLNEED);
+    }
     return pread(fd, ret_data, size, (off_t) offset);
 }

@@ -23,6 +23,7 @@
 
 struct store;
 struct store_batch;
+struct store_fetch;
 struct store_iter;
 
 /* For a reader who wants what is left of a damaged store. */
@@ -81,6 +82,7 @@ struct store_place {
     bool second; /* in the second database, of a store that has two */
     bool begun;  /* The store has taken a step from the beginning. */
     bool quick;  /* The caller accepts that value files with little garbage stay as they are. */
+    bool lazy;   /* Space is plentiful, so a quick run may leave even more garbage. */
 };
 
 struct store_ops {
@@ -91,6 +93,7 @@ struct store_ops {
                 struct error *error);
     void (*close)(struct store *s);
     int (*get)(struct store *s, struct bytes key, struct buf *ret_value);
+    int (*fetch)(struct store *s, struct store_fetch *fetch); /* NULL: one get for each row */
     int (*write)(struct store *s, const struct store_batch *batch, bool sync);
     uint64_t (*disk_size)(struct store *s);
     /* These two are NULL in a store without value files. */

@@ -24,6 +24,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/server/heap_trimmer.h"
+#include "kv/disk/values/value_handles.h"
 #include "kv/replica/replica_link.h"
 #include "kv/server/server_internal.h"
 #include "kv/server/stderr_queue.h"
@@ -270,7 +271,7 @@ static void on_signal(uv_signal_t *handle, int number)
  * Connections get the open files that nothing else needs: if LevelDB could not open its next file,
  * the write would fail and the node stop (D6), and any client could cause that.
  * LevelDB keeps at most a fifth of the limit open for reading (MaxOpenFiles in its env_posix.cc),
- * which it asks for when the first database is opened.
+ * which it asks for when the first database is opened. The value files take a share, too.
  */
 static int share_files(struct server *s, struct error *error)
 {
@@ -291,7 +292,7 @@ static int share_files(struct server *s, struct error *error)
     uint64_t peers = UINT64_C(4) * u64_max(o->replica.consensus.members.count, MEMBERS_MAX) +
                      TRANSPORT_STRANGERS_MAX;
     uint64_t probes = o->listen_metrics[0] != '\0' ? CLIENT_PORT_PROBES_MAX : 0;
-    files -= u64_min(files, FILES_OWN + files / 5 + peers + probes);
+    files -= u64_min(files, FILES_OWN + files / 5 + value_handles_max(files) + peers + probes);
     files -= u64_min(files, API_CONNECTIONS_SPARE(u64_min(o->connections_max, files)));
     s->clients.max = (uint32_t) u64_min(o->connections_max, u64_max(files, 1));
     return OK;

@@ -78,14 +78,15 @@ static void node_write(struct state_node *n, const struct file_event *e)
 
 static bool sector_unsynced(const struct state_node *n, size_t at)
 {
-    return at + SECTOR > n->synced ||
-           (n->durable != NULL && memcmp(n->durable + at, n->data + at, SECTOR) != 0);
+    const size_t size = u64_min(SECTOR, n->size - at);
+    return at + size > n->synced ||
+           (n->durable != NULL && memcmp(n->durable + at, n->data + at, size) != 0);
 }
 
 static size_t sectors_unsynced(const struct state_node *n)
 {
     size_t count = 0;
-    for (size_t at = 0; at + SECTOR <= n->size; at += SECTOR) {
+    for (size_t at = 0; at < n->size; at += SECTOR) {
         count += sector_unsynced(n, at) ? 1 : 0;
     }
     return count;
@@ -422,15 +423,16 @@ static size_t size_before(const struct file_state *s, uint32_t node, uint32_t en
 static void lose_sectors(const struct state_node *n, uint64_t lost, struct file_image_name *name)
 {
     size_t count = sectors_unsynced(n);
-    for (size_t at = 0, i = 0; at + SECTOR <= name->size; at += SECTOR) {
+    for (size_t at = 0, i = 0; at < name->size; at += SECTOR) {
         if (!sector_unsynced(n, at) || (lost >> i++ * u64_min(count, PARTS_MAX) / count & 1) == 0) {
             continue;
         }
-        if (at < n->synced) {
-            memcpy(name->data + at, n->durable + at, SECTOR);
-        } else {
-            memset(name->data + at, at / SECTOR % 2 == 0 ? 0 : 0xa5, SECTOR);
+        const size_t end = u64_min(at + SECTOR, name->size);
+        const size_t kept = u64_min(end, u64_max(at, n->synced)); /* An append shares a sector. */
+        if (n->durable != NULL && kept > at) {
+            memcpy(name->data + at, n->durable + at, kept - at);
         }
+        memset(name->data + kept, at / SECTOR % 2 == 0 ? 0 : 0xa5, end - kept);
     }
 }
 

@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -256,6 +257,7 @@ static uint32_t start_workers(const struct job *job, const char *dir, struct cra
         ASSERT(pids[i] >= 0);
         if (pids[i] == 0) {
             char own[TEMPDIR_PATH_MAX + 16];
+            (void) signal(SIGSEGV, SIG_DFL); /* Otherwise cmocka runs the other tests here. */
             (void) snprintf(own, sizeof own, "%s/%u", dir, (unsigned) i);
             int rc = mkdir(own, 0700);
             ASSERT(rc == 0);
@@ -528,6 +530,17 @@ TEST(test_crash_points_of_value_files_leave_what_was_flushed)
     static const char *const workloads[] = {"put flood", "put flood flood", "put flood thin defrag",
                                             "flood defrag", NULL};
     struct job job = {"value files", series, {.sample = 3}, .named = workloads};
+    job.target.value_files = true;
+    explore_job(job);
+}
+
+/* The page cache may write back any part of an append, including the page that it shares with
+ * durable values. These batches end within a page, fill the writer's buffer, go on in a second
+ * file, and follow a power loss. */
+TEST(test_crash_points_of_buffered_appends_spare_the_values_before_them)
+{
+    static const char *const workloads[] = {"put pieces pieces", "put flood power flood", NULL};
+    struct job job = {"appends", series, {.sample = thorough() ? 1 : 3}, .named = workloads};
     job.target.value_files = true;
     explore_job(job);
 }

@@ -1,6 +1,8 @@
 /*
  * test_replica_defragment.c - when a node defragments, and whom it answers.
  */
+#include <string.h>
+
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"
@@ -118,4 +120,26 @@ TEST(test_replica_defragment_of_value_files_is_quick_unless_asked_for_or_short_o
     assert_false(run_is_quick());
     ask(1);
     assert_false(run_is_quick());
+}
+
+TEST(test_replica_defragment_is_lazy_only_while_the_quota_has_room)
+{
+    static char value[5000];
+    node.options.space.log_bytes = 1 << 20;
+    node.options.space.quota_bytes = 2 * sizeof value;
+    node.options.call_bytes_max = 1 << 20;
+    node_start_leading();
+    for (uint32_t round = 0; round < 2; round++) {
+        memset(value, 'v', round * (sizeof value - 1));
+        node_put_now(1, "a", value);
+        assert_ok(node_write((struct replica_write_args) {.call = 3}, API_COMPACT(2 + round)));
+        node_turn();
+        node_choose_next();
+        node_pass(node.options.flush_us);
+        node_settle();
+        measure(1 << 30);
+        assert_int_equal(list_entry(list_first(&node.jobs), struct snapshot_job, node)->place.lazy,
+                         round == 0);
+        assert_true(run_is_quick());
+    }
 }

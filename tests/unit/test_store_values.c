@@ -3,6 +3,7 @@
  * shows. The contract, the crash points and the damage tests of a store cover them, too.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -12,6 +13,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -21,6 +23,7 @@
 #include "base/rng.h"
 #include "kv/api/api_error.h"
 #include "kv/disk/store_dir.h"
+#include "kv/disk/store_fetch.h"
 #include "kv/disk/store_internal.h"
 #include "kv/disk/values/value_file.h"
 #include "lab/support/entries.h"
@@ -155,6 +158,26 @@ static int get(uint32_t n)
     return rc;
 }
 
+/* Fetches all keys, checks the rows that come, and returns how many keys were answered. */
+static uint32_t fetch_all(uint32_t optional, int expected)
+{
+    uint8_t names[ROWS][2];
+    struct store_key keys[ROWS];
+    struct blob *rows[ROWS] = {0};
+    struct store_fetch f = {.keys = keys, .rows = rows, .count = ROWS, .optional = optional};
+    for (uint32_t n = 0; n < ROWS; n++) {
+        keys[n] = (struct store_key) {bytes_of(memcpy(names[n], KEY(n).data, 2), 2), n % 20 > 2,
+                                      n % 2 == 0};
+    }
+    assert_int_equal(store_fetch(store, &f), expected);
+    for (uint32_t n = 0; n < ROWS; n++) {
+        assert_int_equal(rows[n] != NULL, n < f.done && model.sizes[n] > 0);
+        assert_true(rows[n] == NULL || bytes_equal(blob_bytes(rows[n]), value_of(&model, n)));
+        blob_unref(rows[n]);
+    }
+    return f.done;
+}
+
 static int scrub(void)
 {
     uint64_t bytes = 0;
@@ -175,18 +198,23 @@ static void expect_model(void)
     for (uint32_t n = 0; n < ROWS; n++) {
         assert_int_equal(get(n), model.sizes[n] == 0 ? ERR_NOT_FOUND : OK);
     }
+    assert_int_equal(fetch_all(0, OK), ROWS);
     assert_ok(scrub());
 }
 
-static int defragment(bool quick)
+static int defragment_from(struct store_place place)
 {
-    struct store_place place = {.quick = quick};
     int rc = ERR_AGAIN;
     while (rc == ERR_AGAIN) {
         rc = store_defragment(store, &place, HUGE);
         assert_true(disk_used() <= disk_capacity);
     }
     return rc;
+}
+
+static int defragment(bool quick)
+{
+    return defragment_from((struct store_place) {.quick = quick});
 }
 
 /* Returns how many large rows would fit into the value files on the disk. */
@@ -247,6 +275,18 @@ TEST(test_store_values_quick_run_leaves_files_with_little_garbage)
     write_rows(ROWS, 2, 0);
     assert_ok(defragment(true));
     assert_int_equal(rows_on_disk(), 36);
+    expect_model();
+}
+
+TEST(test_store_values_lazy_run_rewrites_only_files_that_are_half_empty)
+{
+    write_rows(2 * PER_FILE, 1, LARGE);
+    write_rows(2 * PER_FILE, 3, 0);
+    write_rows(PER_FILE, 2, 0);
+    assert_ok(defragment_from((struct store_place) {.quick = true, .lazy = true}));
+    assert_int_equal(rows_on_disk(), 9 + PER_FILE);
+    assert_ok(defragment(true));
+    assert_int_equal(rows_on_disk(), 9 + 18);
     expect_model();
 }
 
@@ -473,13 +513,26 @@ TEST(test_store_values_random_operations_match_a_model)
 /* While this is set, the next sync of a value file is preceded by a write from "another thread". */
 static atomic_bool write_at_sync;
 
-int sync_hook(int fd) __asm__("fdatasync");
-int sync_hook(int fd)
+static atomic_bool wrote_directly;
+
+static bool is_value_file(int fd)
 {
     char link[32];
     char name[TEMPDIR_PATH_MAX] = "";
     (void) snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    if (write_at_sync && readlink(link, name, sizeof name - 1) > 0 && strstr(name, ".val")) {
+    return readlink(link, name, sizeof name - 1) > 0 && strstr(name, ".val") != NULL;
+}
+
+static bool is_direct(int fd)
+{
+    return (fcntl(fd, F_GETFL) & O_DIRECT) != 0;
+}
+
+int sync_hook(int fd) __asm__("fdatasync");
+int sync_hook(int fd)
+{
+    wrote_directly = wrote_directly || is_direct(fd);
+    if (write_at_sync && is_value_file(fd)) {
         write_at_sync = false;
         ASSERT(store_write(store, batch, true) == OK);
     }
@@ -496,6 +549,132 @@ TEST(test_store_values_move_does_not_undo_a_write_that_overtakes_it)
     assert_ok(defragment(false));
     assert_false(write_at_sync);
     expect_model();
+}
+
+/* What this thread has asked of the page cache. */
+static _Thread_local struct cache_use {
+    bool watched;
+    bool disk_differs; /* A read that bypasses the cache gets a flipped bit. */
+    bool dropped;
+    bool read_directly;
+    uint32_t prefetches;
+    uint64_t prefetched;
+    uint64_t prefetched_at_first_read;
+    uint32_t reads;
+} cache;
+
+int advice_hook(int fd, off_t offset, off_t size, int advice) __asm__("posix_fadvise");
+int advice_hook(int fd, off_t offset, off_t size, int advice)
+{
+    (void) offset;
+    if (cache.watched && is_value_file(fd)) {
+        cache.dropped |= advice == POSIX_FADV_DONTNEED;
+        cache.prefetches += advice == POSIX_FADV_WILLNEED;
+        cache.prefetched += advice == POSIX_FADV_WILLNEED ? (uint64_t) size : 0;
+    }
+    return 0;
+}
+
+ssize_t read_hook(int fd, uint8_t *data, size_t size, off_t offset) __asm__("pread");
+ssize_t read_hook(int fd, uint8_t *data, size_t size, off_t offset)
+{
+    const ssize_t got = syscall(SYS_pread64, fd, data, size, offset);
+    if (got > 0 && cache.watched && is_value_file(fd)) {
+        cache.prefetched_at_first_read += cache.reads++ == 0 ? cache.prefetched : 0;
+        cache.read_directly |= is_direct(fd);
+        data[got / 2] ^= cache.disk_differs && (is_direct(fd) || cache.dropped);
+    }
+    return got;
+}
+
+TEST(test_store_values_stay_in_the_page_cache_while_the_scrubber_reads_the_disk)
+{
+    cache = (struct cache_use) {.watched = true, .disk_differs = true};
+    write_rows(PER_FILE, 1, LARGE);
+    assert_false(wrote_directly);
+    assert_ok(get(0));
+    assert_int_equal(scrub(), ERR_CORRUPT);
+    assert_true(cache.read_directly != cache.dropped); /* Dropping is only the last resort. */
+    cache.dropped = false;
+    assert_ok(get(0));
+    cache.watched = false;
+}
+
+TEST(test_store_values_fetch_asks_for_all_values_before_it_waits_for_one)
+{
+    const uint32_t count = (STORE_FETCH_BYTES / LARGE) + 1;
+    write_rows(ROWS, 1, LARGE);
+    cache = (struct cache_use) {.watched = true};
+    assert_int_equal(fetch_all(ROWS - 1, OK), count);
+    assert_int_equal(cache.prefetched_at_first_read, count * value_entry_size(KEY(0), LARGE));
+    assert_true(cache.prefetches < count / 4); /* Neighbors share a request. */
+    assert_int_equal(fetch_all(10, OK), ROWS - 10);
+    cache.watched = false;
+}
+
+TEST(test_store_values_scan_reads_ahead_across_garbage)
+{
+    struct store_iter *it = NULL;
+    write_rows(PER_FILE, 1, LARGE);
+    write_rows(PER_FILE, 2, 0);
+    assert_ok(store_iter_new(store, &it));
+    cache = (struct cache_use) {.watched = true};
+    store_iter_seek(it, KEY(0));
+    store_iter_next(it);
+    store_iter_free(it);
+    assert_true(cache.prefetched >= (uint64_t) PER_FILE * LARGE);
+    cache.watched = false;
+}
+
+TEST(test_store_values_fetch_ends_at_a_damaged_value)
+{
+    char file[TEMPDIR_PATH_MAX];
+    write_rows(10, 1, LARGE);
+    assert_true(tempdir_find(path, NULL, ".val", 0, file));
+    file_flip(file, (5 * LARGE) + (LARGE / 2), 1);
+    assert_int_equal(fetch_all(0, ERR_CORRUPT), 5);
+}
+
+TEST(test_store_values_fetch_shows_no_older_row_for_one_in_a_damaged_table)
+{
+    char file[TEMPDIR_PATH_MAX];
+    for (uint32_t size = 10; size <= 1000; size *= 100) {
+        write_rows(ROWS, 1, size);
+        set(ROWS - 1, 0);
+        write_rows(0, 1, 0); /* An open repeats the last batch, so that must be another one. */
+        assert_ok(reopen((struct store_options) {0}));
+    }
+    for (uint32_t i = 0; tempdir_find(store_series_path(path).text, NULL, ".ldb", i, file); i++) {
+        if (file_size(file) > 100000) {
+            file_flip(file, 50000, 1);
+        }
+    }
+    assert_int_equal(get(fetch_all(0, ERR_CORRUPT)), ERR_CORRUPT);
+}
+
+static uint32_t open_value_files(void)
+{
+    uint32_t count = 0;
+    for (int fd = 0; fd < 256; fd++) {
+        count += is_value_file(fd);
+    }
+    return count;
+}
+
+TEST(test_store_values_files_stay_open_within_the_limit_until_they_are_collected)
+{
+    struct rlimit usual;
+    write_rows(ROWS, 1, LARGE);
+    assert_ok(getrlimit(RLIMIT_NOFILE, &usual));
+    assert_ok(setrlimit(RLIMIT_NOFILE, &(struct rlimit) {128, usual.rlim_max}));
+    const int rc = reopen((struct store_options) {0});
+    assert_ok(setrlimit(RLIMIT_NOFILE, &usual));
+    assert_ok(rc);
+    expect_model();
+    assert_int_equal(open_value_files(), 4);
+    write_rows(ROWS, 1, 0);
+    assert_ok(defragment(true));
+    assert_int_equal(open_value_files(), 0);
 }
 
 static void *get_until_stopped(void *stop)
@@ -545,7 +724,7 @@ static uint32_t file_crc(const char *name)
 
 TEST(test_values_tail_of_a_killed_write_is_cut_unless_read_only)
 {
-    const size_t tails[] = {100, LARGE}; /* The first one ends within the padding. */
+    const size_t tails[] = {100, LARGE};
     const char *name = write_only_file();
     const uint32_t clean = file_crc(name);
     const uint64_t end = VALUE_FILE_HEADER_SIZE + value_entry_size(KEY(0), LARGE);

@@ -30,6 +30,7 @@
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_defaults.h"
 #include "kv/disk/store_dir.h"
+#include "kv/disk/store_fetch.h"
 #include "kv/disk/store_internal.h"
 
 enum {
@@ -40,6 +41,8 @@ enum {
     SLICE_MARKS = 16,      /* two for each table of 2 MB */
     SLICE_ROOM = 48 << 20, /* a slice, level 1, and the 20 MB that one table may overlap */
     ROOM_MIN = 1 << 20,
+    WIDE_ROW_SIZE = 512,
+    RUN_MIN = 8, /* From this many neighboring rows on, an iterator is cheaper than gets. */
     /* The most that LevelDB accepts. An open table keeps its index in memory. It also keeps its
      * descriptor, while those take less than a fifth of the limit of open files. */
     OPEN_TABLES_MAX = 50000,
@@ -57,6 +60,7 @@ struct store_leveldb {
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *filter; /* NULL: none */
     leveldb_readoptions_t *get_options;
+    leveldb_readoptions_t *once_options; /* These reads leave the block cache as it is. */
     leveldb_writeoptions_t *sync_options;
     leveldb_writeoptions_t *async_options;
     leveldb_writebatch_t *batch; /* writer's thread; kept because its memory is reused */
@@ -189,6 +193,9 @@ static void options_init(struct store_leveldb *s, const struct store_options *op
     leveldb_options_set_max_open_files(s->options, OPEN_TABLES_MAX);
     s->get_options = leveldb_readoptions_create();
     leveldb_readoptions_set_verify_checksums(s->get_options, 1);
+    s->once_options = leveldb_readoptions_create();
+    leveldb_readoptions_set_verify_checksums(s->once_options, 1);
+    leveldb_readoptions_set_fill_cache(s->once_options, 0);
     s->sync_options = leveldb_writeoptions_create();
     leveldb_writeoptions_set_sync(s->sync_options, 1);
     s->async_options = leveldb_writeoptions_create();
@@ -206,6 +213,7 @@ static void store_leveldb_close(struct store *base)
     leveldb_writeoptions_destroy(s->async_options);
     leveldb_writeoptions_destroy(s->sync_options);
     leveldb_readoptions_destroy(s->get_options);
+    leveldb_readoptions_destroy(s->once_options);
     leveldb_options_destroy(s->options);
     leveldb_cache_destroy(s->cache);
     if (s->filter != NULL) {
@@ -371,6 +379,73 @@ static int store_leveldb_get(struct store *base, struct bytes key, struct buf *r
     }
     int rc = store_value_give(bytes_of(value, size), ret_value);
     leveldb_free(value);
+    return rc;
+}
+
+/* Answers the keys before `end` for as long as they are the next rows of the database. An iterator
+ * also reads blocks that nobody has asked for, so it leaves any error for a get to report. */
+static void fetch_run(struct store_leveldb *s, struct store_fetch *f, uint32_t end)
+{
+    const struct bytes first = f->keys[f->done].bytes;
+    leveldb_iterator_t *it = leveldb_create_iterator(s->db, s->once_options);
+    char *text = NULL;
+    for (leveldb_iter_seek(it, (const char *) first.data, first.size); leveldb_iter_valid(it);
+         leveldb_iter_next(it)) {
+        struct bytes key;
+        struct bytes row;
+        key.data = (const uint8_t *) leveldb_iter_key(it, &key.size);
+        row.data = (const uint8_t *) leveldb_iter_value(it, &row.size);
+        leveldb_iter_get_error(it, &text);
+        if (text != NULL || !bytes_equal(key, f->keys[f->done].bytes)) {
+            break;
+        }
+        store_fetch_add(f, row);
+        if (f->done == end || !store_fetch_wants(f)) {
+            break;
+        }
+    }
+    leveldb_free(text);
+    leveldb_iter_destroy(it);
+}
+
+static int fetch_one(struct store_leveldb *s, struct store_fetch *f)
+{
+    const struct bytes key = f->keys[f->done].bytes;
+    char *text = NULL;
+    size_t size = 0;
+    /* A block holds only a few wide rows, so scattered reads seldom come back to it. */
+    const bool once = f->done > 0 && f->keys[f->done].distant &&
+                      blob_bytes(f->rows[f->done - 1]).size >= WIDE_ROW_SIZE;
+    char *row = leveldb_get(s->db, once ? s->once_options : s->get_options, (const char *) key.data,
+                            key.size, &size, &text);
+    if (text != NULL) {
+        return leveldb_fail(s, text);
+    }
+    if (row == NULL) {
+        f->done++;
+    } else {
+        store_fetch_add(f, bytes_of(row, size));
+    }
+    leveldb_free(row);
+    return OK;
+}
+
+static int store_leveldb_fetch(struct store *base, struct store_fetch *f)
+{
+    struct store_leveldb *s = container_of(base, struct store_leveldb, base);
+    int rc = OK;
+    while (rc == OK && store_fetch_wants(f)) {
+        uint32_t end = f->done + 1;
+        while (end < f->count && f->keys[end].follows) {
+            end++;
+        }
+        if (end - f->done >= RUN_MIN) {
+            fetch_run(s, f, end);
+        }
+        while (rc == OK && f->done < end && store_fetch_wants(f)) {
+            rc = fetch_one(s, f);
+        }
+    }
     return rc;
 }
 
@@ -584,6 +659,7 @@ const struct store_ops store_leveldb_ops = {
     .open = store_leveldb_open,
     .close = store_leveldb_close,
     .get = store_leveldb_get,
+    .fetch = store_leveldb_fetch,
     .write = store_leveldb_write,
     .disk_size = store_leveldb_disk_size,
     .reclaim = store_leveldb_reclaim,

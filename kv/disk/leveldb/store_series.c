@@ -24,6 +24,7 @@
 #include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "kv/disk/store_fetch.h"
 #include "kv/disk/store_internal.h"
 
 #define LEDGER_KEY "~"
@@ -371,6 +372,17 @@ static int store_series_get(struct store *base, struct bytes key, struct buf *re
     return is_hidden(s, key) ? ERR_NOT_FOUND : result_of(s, part, store_get(part, key, ret_value));
 }
 
+static int store_series_fetch(struct store *base, struct store_fetch *f)
+{
+    struct store_series *s = series_of(base);
+    for (uint32_t i = 0; i < f->count; i++) {
+        if (!in_series(s, f->keys[i].bytes) || is_hidden(s, f->keys[i].bytes)) {
+            return store_fetch_singly(base, f);
+        }
+    }
+    return result_of(s, s->parts[SERIES], store_fetch(s->parts[SERIES], f));
+}
+
 static void iter_series_free(struct store_iter *base)
 {
     struct iter_series *it = container_of(base, struct iter_series, base);
@@ -481,6 +493,7 @@ static const struct store_ops store_series_ops = {
     .name = "leveldb",
     .close = store_series_close,
     .get = store_series_get,
+    .fetch = store_series_fetch,
     .write = store_series_write,
     .disk_size = store_series_disk_size,
     .reclaim = store_series_reclaim,

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/disk/values/value_collector.h"
+#include "kv/disk/values/value_fetch.h"
 
 /* Files are as large as four write buffers, so they shrink with those on a small disk. */
 enum { FILE_BUFFERS = 4, FILE_SIZE_MAX = 16 << 20 };
@@ -87,35 +88,20 @@ static void values_separate(struct store *base, bool allowed)
 
 /* ---- reading ---- */
 
-static int get_referenced(struct value_log *v, struct bytes key, struct bytes row,
-                          struct buf *ret_value)
+static int values_fetch(struct store *base, struct store_fetch *fetch)
 {
-    struct value_reader reader = {.dir = v->catalog.dir};
-    struct value_reference reference;
-    struct error error = {0};
-    struct bytes value;
-    int rc = value_log_resolve(v, key, row, &reference, &error);
-    rc = rc != OK ? rc : value_reader_get(&reader, key, reference.address, &value, &error);
-    rc = rc != OK ? rc : store_value_give(value, ret_value);
-    value_reader_release(&reader);
-    return value_log_result(v, rc, &error);
+    return value_fetch(log_of(base), fetch);
 }
 
 static int values_get(struct store *base, struct bytes key, struct buf *ret_value)
 {
-    struct value_log *v = log_of(base);
-    struct value_pin pin;
-    struct buf row;
-    buf_init(&row, SIZE_MAX / 2);
-    value_catalog_pin(&v->catalog, &pin);
-    int rc = value_log_result(v, store_get(v->rows, key, &row), NULL);
-    if (rc == OK && value_log_in_series(v, key) && value_row_is_reference(buf_bytes(&row))) {
-        rc = get_referenced(v, key, buf_bytes(&row), ret_value);
-    } else if (rc == OK) {
-        rc = store_value_give(buf_bytes(&row), ret_value);
+    struct blob *row = NULL;
+    struct store_fetch f = {.keys = &(struct store_key) {.bytes = key}, .rows = &row, .count = 1};
+    int rc = values_fetch(base, &f);
+    if (rc == OK) {
+        rc = row == NULL ? ERR_NOT_FOUND : store_value_give(blob_bytes(row), ret_value);
     }
-    value_catalog_unpin(&v->catalog, &pin);
-    buf_release(&row);
+    blob_unref(row);
     return rc;
 }
 
@@ -163,7 +149,7 @@ static bool show_referenced(struct iter_values *it)
         base->value = reference.head;
         base->note = reference.address.size;
     } else if (rc == OK) {
-        rc = value_reader_get(&it->reader, base->key, reference.address, &base->value, &error);
+        rc = value_reader_scan(&it->reader, base->key, reference.address, &base->value, &error);
     }
     if (store_salvaged(&v->options.salvage, rc, &error)) {
         return false;
@@ -256,6 +242,7 @@ static const struct store_ops store_values_ops = {
     .name = "leveldb",
     .close = values_close,
     .get = values_get,
+    .fetch = values_fetch,
     .write = values_write,
     .separate = values_separate,
     .disk_size = values_disk_size,

@@ -22,11 +22,13 @@ void value_catalog_init(struct value_catalog *c, struct store_dir *dir)
 {
     *c = (struct value_catalog) {.dir = dir, .lock = PTHREAD_MUTEX_INITIALIZER};
     list_init(&c->pins);
+    value_handles_init(&c->handles, dir);
 }
 
 void value_catalog_release(struct value_catalog *c)
 {
     ASSERT(list_empty(&c->pins));
+    value_handles_release(&c->handles);
     pthread_mutex_destroy(&c->lock);
     free(c->entries);
 }
@@ -130,6 +132,7 @@ static void sweep(struct value_catalog *c)
         c->count--;
         memmove(c->entries + at, c->entries + at + 1, (c->count - at) * sizeof *c->entries);
         pthread_mutex_unlock(&c->lock);
+        value_handles_close(&c->handles, id);
         value_file_delete(c->dir, id);
         pthread_mutex_lock(&c->lock);
         at = position(c, id);
@@ -178,7 +181,7 @@ uint64_t value_catalog_size(struct value_catalog *c)
     uint64_t size = 0;
     pthread_mutex_lock(&c->lock);
     for (uint32_t i = 0; i < c->count; i++) {
-        size += value_file_disk_size(c->entries[i].file);
+        size += c->entries[i].file.size;
     }
     pthread_mutex_unlock(&c->lock);
     return size;

@@ -15,11 +15,13 @@
 #include "base/list.h"
 #include "kv/disk/store.h"
 #include "kv/disk/values/value_file.h"
+#include "kv/disk/values/value_handles.h"
 
 struct catalog_entry;
 
 struct value_catalog {
     struct store_dir *dir;
+    struct value_handles handles;
     pthread_mutex_t lock;
     struct catalog_entry *entries; /* They are sorted by id. */
     uint32_t count;

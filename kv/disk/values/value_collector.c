@@ -12,6 +12,7 @@
 enum {
     STEP_DELETES_MAX = 16, /* One step deletes at most this many files. */
     GARBAGE_SHARE = 4,     /* A quick run rewrites a file if over a quarter of it is garbage. */
+    LAZY_SHARE = 2,        /* A lazy run rewrites a file if over half of it is garbage. */
     SMALL_FILE_SHARE = 16, /* Any run merges the files below a sixteenth of the usual size. */
     FREE_MIN = 1 << 20,
     COMPACTION_SIZE = 48 << 20, /* LevelDB may copy this much beside the rows of a step. */
@@ -107,7 +108,7 @@ static int visit_row(struct value_collector *c, struct walk *w, struct bytes key
         return rc;
     }
     if (reference.address.file != 0) {
-        rc = value_reader_get(&w->reader, key, reference.address, &value, error);
+        rc = value_reader_scan(&w->reader, key, reference.address, &value, error);
         w->bytes += value.size;
     }
     /* Only the end of the walk may declare the source empty. */
@@ -240,17 +241,18 @@ static int retire_dead_files(struct value_collector *c)
 /* ---- choosing ---- */
 
 static bool is_wasteful(const struct value_collector *c, const struct collector_source *source,
-                        bool quick)
+                        const struct store_place *place)
 {
     const uint64_t size = source->file.size;
-    const uint64_t tolerated = VALUE_FILE_HEADER_SIZE + (quick ? size / GARBAGE_SHARE : 0);
+    const uint64_t share = place->lazy ? LAZY_SHARE : GARBAGE_SHARE;
+    const uint64_t tolerated = VALUE_FILE_HEADER_SIZE + (place->quick ? size / share : 0);
     return size < c->log->file_size / SMALL_FILE_SHARE || source->live + tolerated < size;
 }
 
 /* Returns the wasteful source with the lowest key among those that the disk has space to move, or
  * NULL. That order keeps neighbouring keys together. */
-static struct collector_source *choose_source(struct value_collector *c, bool quick,
-                                              uint64_t bytes_kept)
+static struct collector_source *choose_source(struct value_collector *c,
+                                              const struct store_place *place, uint64_t bytes_kept)
 {
     struct value_log *v = c->log;
     const uint64_t available = store_dir_free(store_dir_path(v->catalog.dir));
@@ -259,7 +261,7 @@ static struct collector_source *choose_source(struct value_collector *c, bool qu
     struct collector_source *best = NULL;
     c->lacked_space = false;
     for (struct collector_source *s = c->sources; s < c->sources + c->count; s++) {
-        if (s->live == 0 || !is_wasteful(c, s, quick)) {
+        if (s->live == 0 || !is_wasteful(c, s, place)) {
             continue;
         }
         /* The new references go to the ledger and to the series, with a head in each. */
@@ -279,7 +281,8 @@ static struct collector_source *choose_source(struct value_collector *c, bool qu
 }
 
 /* Takes one step of the phases before COLLECTOR_DATABASE. */
-static int collect(struct value_collector *c, bool quick, uint64_t bytes_kept, struct error *error)
+static int collect(struct value_collector *c, const struct store_place *place, uint64_t bytes_kept,
+                   struct error *error)
 {
     if (c->phase == COLLECTOR_SURVEY) {
         struct walk w = {.next = &c->surveyed};
@@ -293,7 +296,7 @@ static int collect(struct value_collector *c, bool quick, uint64_t bytes_kept, s
         if (rc != ERR_NOT_FOUND) {
             return rc;
         }
-        c->moving = choose_source(c, quick, bytes_kept);
+        c->moving = choose_source(c, place, bytes_kept);
     }
     if (c->moving == NULL) {
         c->phase = COLLECTOR_DATABASE;
@@ -315,7 +318,7 @@ int value_collector_step(struct value_collector *c, struct store_place *place, u
         rc = store_defragment(v->rows, place, bytes_kept);
         rc = rc == OK && c->lacked_space ? ERR_DISK_FULL : rc;
     } else {
-        rc = collect(c, place->quick, bytes_kept, &error);
+        rc = collect(c, place, bytes_kept, &error);
         rc = rc == OK ? ERR_AGAIN : rc;
     }
     rc = value_log_result(v, rc, &error);

@@ -20,7 +20,11 @@
 #include "kv/disk/direct_io.h"
 #include "kv/disk/store_internal.h"
 
-enum { BLOCK = 4096, WRITE_SIZE = 1 << 20, SCRUB_SIZE = 1 << 20 };
+enum { BLOCK = 4096, WRITE_SIZE = 256 << 10, SCRUB_SIZE = 1 << 20 };
+enum {
+    PREFETCH_SIZE = 128 << 10, /* By default, Linux reads no more than this for one request. */
+    SCAN_AHEAD = 1 << 20,
+};
 
 struct name {
     char text[16 + sizeof ".val"];
@@ -78,25 +82,15 @@ static size_t whole_blocks(size_t size)
     return (size + BLOCK - 1) / BLOCK * BLOCK;
 }
 
-uint64_t value_file_disk_size(struct value_file file)
-{
-    return whole_blocks(file.size);
-}
-
 void value_file_cut_tail(const struct store_dir *dir, struct value_file file)
 {
-    static const uint8_t zeros[BLOCK];
-    uint8_t tail[BLOCK];
-    const size_t padding = value_file_disk_size(file) - file.size;
+    struct stat st;
     const int fd = openat(store_dir_fd(dir), name_of(file.id).text, O_RDWR | O_CLOEXEC);
     if (fd < 0) {
         return;
     }
-    /* A tail begins in the padding of the last block, and may also end there. */
-    const ssize_t got = pread(fd, tail, padding + 1, (off_t) file.size);
-    if (got > 0 && ((size_t) got > padding || memcmp(tail, zeros, (size_t) got) != 0) &&
-        ftruncate(fd, (off_t) file.size) == 0) {
-        ERR_IGNORE(ftruncate(fd, (off_t) (file.size + padding))); /* No reader needs the padding. */
+    if (fstat(fd, &st) == 0 && (uint64_t) st.st_size > file.size) {
+        ERR_IGNORE(ftruncate(fd, (off_t) file.size)); /* The next open tries again. */
     }
     close(fd);
 }
@@ -136,45 +130,39 @@ int value_writer_create(struct value_writer *w, struct error *error)
     if (w->fd < 0) {
         return call_failed(w->dir, id, "create", error);
     }
-    direct_io_enable(w->fd);
-    w->buffer = w->buffer != NULL ? w->buffer : blocks_new(WRITE_SIZE);
+    w->buffer = w->buffer != NULL ? w->buffer : xmalloc(WRITE_SIZE);
     header_encode(id, w->buffer);
     w->buffered = VALUE_FILE_HEADER_SIZE;
     w->file = (struct value_file) {.id = id, .size = VALUE_FILE_HEADER_SIZE};
     return OK;
 }
 
-/* Writes the buffer in whole blocks. A partial last block stays in the buffer, and the next write
- * repeats its bytes unchanged, as the kernel does for any append. */
 static int write_buffer(struct value_writer *w, struct error *error)
 {
     const uint64_t offset = w->file.size - w->buffered;
-    const size_t size = whole_blocks(w->buffered);
-    const size_t partial = w->buffered % BLOCK;
-    memset(w->buffer + w->buffered, 0, size - w->buffered);
-    for (size_t done = 0; done < size;) {
+    for (size_t done = 0; done < w->buffered;) {
         const ssize_t written =
-            direct_io_write(w->fd, bytes_of(w->buffer + done, size - done), offset + done);
+            pwrite(w->fd, w->buffer + done, w->buffered - done, (off_t) (offset + done));
         if (written < 0 && errno != EINTR) {
             return call_failed(w->dir, w->file.id, "write", error);
         }
         done += written < 0 ? 0 : (size_t) written;
     }
-    memmove(w->buffer, w->buffer + w->buffered - partial, partial);
-    w->buffered = partial;
+    w->buffered = 0;
     return OK;
 }
 
+/* Writes end at multiples of WRITE_SIZE, which lets the kernel cache them in large pages. */
 static int append_bytes(struct value_writer *w, struct bytes bytes, struct error *error)
 {
     int rc = OK;
     for (size_t done = 0; rc == OK && done < bytes.size;) {
-        const size_t size = u64_min(bytes.size - done, WRITE_SIZE - w->buffered);
+        const size_t size = u64_min(bytes.size - done, WRITE_SIZE - (w->file.size % WRITE_SIZE));
         memcpy(w->buffer + w->buffered, bytes.data + done, size);
         done += size;
         w->buffered += size;
         w->file.size += size;
-        rc = w->buffered == WRITE_SIZE ? write_buffer(w, error) : OK;
+        rc = w->file.size % WRITE_SIZE == 0 ? write_buffer(w, error) : OK;
     }
     return rc;
 }
@@ -236,23 +224,38 @@ static int damaged(const struct value_reader *r, uint64_t offset, const char *ho
                       store_dir_path(r->dir), name_of(r->file).text, offset, how);
 }
 
+int value_file_open(const struct store_dir *dir, uint64_t id, int *ret_fd, struct error *error)
+{
+    /* Without O_NONBLOCK, a pipe in the file's place would block the open forever. */
+    const int fd = openat(store_dir_fd(dir), name_of(id).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT) {
+        return STORE_FAIL(error, ERR_CORRUPT, "%s/%s is missing", store_dir_path(dir),
+                          name_of(id).text);
+    }
+    if (fd < 0) {
+        return call_failed(dir, id, "open", error);
+    }
+    *ret_fd = fd;
+    return OK;
+}
+
+void value_file_prefetch(int fd, uint64_t offset, uint64_t end)
+{
+    for (; offset < end; offset += PREFETCH_SIZE) {
+        const off_t size = (off_t) u64_min(end - offset, PREFETCH_SIZE);
+        (void) posix_fadvise(fd, (off_t) offset, size, POSIX_FADV_WILLNEED); /* It is a hint. */
+    }
+}
+
 static int open_file(struct value_reader *r, uint64_t id, struct error *error)
 {
     if (r->file != 0 && r->file == id) {
         return OK;
     }
     value_reader_release(r);
-    /* Without O_NONBLOCK, a pipe in the file's place would block the open forever. */
-    r->fd = openat(store_dir_fd(r->dir), name_of(id).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (r->fd < 0 && errno == ENOENT) {
-        return STORE_FAIL(error, ERR_CORRUPT, "%s/%s is missing", store_dir_path(r->dir),
-                          name_of(id).text);
-    }
-    if (r->fd < 0) {
-        return call_failed(r->dir, id, "open", error);
-    }
-    r->file = id;
-    return OK;
+    const int rc = value_file_open(r->dir, id, &r->fd, error);
+    r->file = rc == OK ? id : 0;
+    return rc;
 }
 
 struct span {
@@ -291,23 +294,44 @@ static int read_span(struct value_reader *r, struct span span, const uint8_t **r
     return OK;
 }
 
-int value_reader_get(struct value_reader *r, struct bytes key, struct value_address address,
-                     struct bytes *ret_value, struct error *error)
+static int read_entry(struct value_reader *r, struct bytes key, struct value_address address,
+                      struct bytes *ret_value, struct error *error)
 {
     const struct span span = {address.offset, value_entry_size(key, address.size), false};
     const uint8_t *entry = NULL;
-    int rc = open_file(r, address.file, error);
-    /* A file system may keep a page in its cache although a direct write has added to it. So a
-     * mismatch counts only if it comes again after the cached pages are dropped. */
-    for (uint32_t tries = 0; rc == OK && tries < 2; tries++) {
-        rc = read_span(r, span, &entry, error);
-        if (rc == OK && entry_is_intact(entry, address, key)) {
-            *ret_value = bytes_of(entry + span.size - address.size, address.size);
-            return OK;
-        }
-        (void) posix_fadvise(r->fd, 0, 0, POSIX_FADV_DONTNEED); /* This is only advice. */
+    const int rc = read_span(r, span, &entry, error);
+    if (rc == OK && entry_is_intact(entry, address, key)) {
+        *ret_value = bytes_of(entry + span.size - address.size, address.size);
+        return OK;
     }
     return rc != OK ? rc : damaged(r, address.offset, "checksum mismatch", error);
+}
+
+int value_reader_scan(struct value_reader *r, struct bytes key, struct value_address address,
+                      struct bytes *ret_value, struct error *error)
+{
+    const int rc = open_file(r, address.file, error);
+    if (rc != OK) {
+        return rc;
+    }
+    /* The kernel reads ahead by itself only while the scan skips no garbage. */
+    if (r->next != 0 && r->next != address.offset && address.offset + (SCAN_AHEAD / 2) > r->ahead) {
+        value_file_prefetch(r->fd, u64_max(r->ahead, address.offset), address.offset + SCAN_AHEAD);
+        r->ahead = address.offset + SCAN_AHEAD;
+    }
+    r->next = address.offset + value_entry_size(key, address.size);
+    return read_entry(r, key, address, ret_value, error);
+}
+
+int value_reader_get(struct value_reader *r, int fd, struct bytes key, struct value_address address,
+                     struct bytes *ret_value, struct error *error)
+{
+    ASSERT(r->file == 0);
+    r->file = address.file;
+    r->fd = fd;
+    const int rc = read_entry(r, key, address, ret_value, error);
+    r->file = 0;
+    return rc;
 }
 
 void value_reader_release(struct value_reader *r)

@@ -39,17 +39,14 @@ static inline uint64_t value_entry_size(struct bytes key, uint64_t value_size)
     return VALUE_ENTRY_FRAME_SIZE + key.size + value_size;
 }
 
-/* Returns the length that a writer has given this file. */
-uint64_t value_file_disk_size(struct value_file file);
-
 /* Returns the id of the value file with this name, or 0 if it is another kind of file. */
 uint64_t value_file_id(const char *name);
 
 /* Deletes a file, but not durably. The next open of the store deletes whatever is left. */
 void value_file_delete(const struct store_dir *dir, uint64_t id);
 
-/* Removes what a killed write has left after the last entry, but not durably. If that fails, the
- * next open of the store tries again. */
+/* Removes the bytes after the last entry, such as those of a killed write, but not durably. If that
+ * fails, the next open of the store tries again. */
 void value_file_cut_tail(const struct store_dir *dir, struct value_file file);
 
 /* Checks that the file exists, is long enough and has its own header.
@@ -62,13 +59,14 @@ MUST_USE int value_file_check(const struct store_dir *dir, struct value_file fil
 MUST_USE int value_file_scrub(const struct store_dir *dir, struct value_file file, uint64_t *offset,
                               struct error *error);
 
-/* Appends to one file at a time. Set `dir`, and leave the other fields zero. */
+/* Appends to one file at a time, through the page cache, where readers then find the values. Set
+ * `dir`, and leave the other fields zero. */
 struct value_writer {
     struct store_dir *dir;
     struct value_file file; /* Its id is 0 while no file is open. */
     uint64_t synced;        /* This many of the file's bytes are durable. */
     int fd;
-    uint8_t *buffer; /* It holds the last bytes of the file, from a block boundary on. */
+    uint8_t *buffer; /* It holds the file's last bytes until they are written. */
     size_t buffered;
 };
 
@@ -84,21 +82,35 @@ void value_writer_seal(struct value_writer *w);
 /* Seals the file, and also frees the buffer. */
 void value_writer_release(struct value_writer *w);
 
-/* Reads entries, and keeps the last file open so that the kernel reads ahead for a scan. Set `dir`,
- * and leave the other fields zero. */
+/* Opens a file for reading. Errors: ERR_CORRUPT (it is missing), ERR_IO. */
+MUST_USE int value_file_open(const struct store_dir *dir, uint64_t id, int *ret_fd,
+                             struct error *error);
+
+/* Asks the kernel to read these bytes into the page cache, and does not wait for them. */
+void value_file_prefetch(int fd, uint64_t offset, uint64_t end);
+
+/* Reads entries, either by gets or by a scan. Set `dir`, and leave the other fields zero. */
 struct value_reader {
     const struct store_dir *dir;
     uint64_t file; /* It is 0 while no file is open. */
     int fd;
+    uint64_t next;  /* The last entry that the scan has read from this file ends here. */
+    uint64_t ahead; /* The scan has prefetched the file up to here. */
     uint8_t *buffer;
     size_t capacity;
 };
 
-/* Reads and checks the value of `key`, which stays valid until the reader's next call.
- * Errors: ERR_CORRUPT, ERR_IO. */
-MUST_USE int value_reader_get(struct value_reader *r, struct bytes key,
+/* Reads and checks the value of `key`, which stays valid until the reader's next call. The caller
+ * has opened its file as `fd`. Errors: ERR_CORRUPT, ERR_IO. */
+MUST_USE int value_reader_get(struct value_reader *r, int fd, struct bytes key,
                               struct value_address address, struct bytes *ret_value,
                               struct error *error);
+
+/* Works like value_reader_get, for a caller that goes through the keys in order. It opens the file
+ * itself, keeps it open, and reads ahead. */
+MUST_USE int value_reader_scan(struct value_reader *r, struct bytes key,
+                               struct value_address address, struct bytes *ret_value,
+                               struct error *error);
 
 /* Closes the file and frees the buffer. The reader stays usable. */
 void value_reader_release(struct value_reader *r);

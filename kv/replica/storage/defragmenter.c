@@ -13,11 +13,12 @@ void defragmenter_ask(struct defragmenter *d, struct call *call)
         list_push_back(&d->waiting_next, &call->node);
     }
     d->thorough = true;
-    defragmenter_ask_quick(d);
+    defragmenter_ask_quick(d, false);
 }
 
-void defragmenter_ask_quick(struct defragmenter *d)
+void defragmenter_ask_quick(struct defragmenter *d, bool lazy)
 {
+    d->lazy = lazy;
     d->wanted = true;
     d->ctx->dirty = true;
 }
@@ -51,7 +52,7 @@ void defragmenter_run(struct defragmenter *d)
         d->wanted = false;
         d->running = true;
         d->compact = state_compact_revision(ctx->state);
-        d->place = (struct store_place) {.quick = !d->thorough};
+        d->place = (struct store_place) {.quick = !d->thorough, .lazy = d->lazy};
         d->thorough = false;
         list_splice_back(&d->waiting, &d->waiting_next);
     }
@@ -62,7 +63,7 @@ void defragmenter_run(struct defragmenter *d)
         run_end(d, ERR_STOPPED);
         ctx->dirty |= d->wanted;
     } else if (context_switching(ctx)) {
-        d->place = (struct store_place) {.quick = d->place.quick};
+        d->place = (struct store_place) {.quick = d->place.quick, .lazy = d->place.lazy};
     } else if (state_released(ctx->state, d->compact)) {
         struct snapshot_job *job = output_add_job(d->output, SNAPSHOT_DEFRAGMENT);
         job->place = d->place;

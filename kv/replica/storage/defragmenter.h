@@ -21,6 +21,7 @@ struct defragmenter {
     bool running;
     bool wanted;              /* another run must follow */
     bool thorough;            /* The next run must not be a quick one. */
+    bool lazy;                /* If the next run is quick, it is also lazy. */
     bool busy;                /* a job is in flight */
     int err;                  /* how the last run has ended */
     int64_t compact;          /* the run waits until this compaction has deleted its rows */
@@ -33,8 +34,8 @@ void defragmenter_init(struct defragmenter *d);
 
 /* Asks for a run that begins now or later. `call` is answered at its end, and may be NULL. */
 void defragmenter_ask(struct defragmenter *d, struct call *call);
-/* Asks for a run that may leave some garbage in value files (store_place.quick). */
-void defragmenter_ask_quick(struct defragmenter *d);
+/* Asks for a run that may leave some garbage in value files (store_place.quick and lazy). */
+void defragmenter_ask_quick(struct defragmenter *d, bool lazy);
 /* Starts the next job. Call it once in a turn. */
 void defragmenter_run(struct defragmenter *d);
 /* A SNAPSHOT_DEFRAGMENT is done. */

@@ -356,6 +356,16 @@ static bool collection_due(const struct space_monitor *s)
            s->disk.state > in_use + allowed + EMPTY_STORE;
 }
 
+/* Lazy runs can leave as much garbage as there is data in use. That must fit the disk, and also the
+ * quota, because etcd's alert rules compare the size on disk with it. */
+static bool may_be_lazy(const struct space_monitor *s)
+{
+    const struct space_status status = space_monitor_status(s);
+    return 2 * status.quota_percent < SPACE_WARNING_PERCENT &&
+           status.disk_free >=
+               status.disk_reserve + with_neighbours(s, state_size_in_use(s->ctx->state));
+}
+
 void space_monitor_measured(struct space_monitor *s, const struct disk_measure *disk)
 {
     s->disk = *disk;
@@ -367,7 +377,7 @@ void space_monitor_measured(struct space_monitor *s, const struct disk_measure *
     if (collects(s)) {
         if (!s->defragmenter->running && collection_due(s)) {
             s->collected = state_compact_revision(s->ctx->state);
-            defragmenter_ask_quick(s->defragmenter);
+            defragmenter_ask_quick(s->defragmenter, may_be_lazy(s));
         }
     } else if (!s->defragmenter->running && defragment_due(s)) {
         s->defragmented = state_compact_revision(s->ctx->state);
