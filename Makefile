@@ -112,6 +112,7 @@ help:
 	@echo 'make portability        compile everything with newer compilers, for musl and for arm64'
 	@echo 'make fuzz               run each fuzz target, or TARGETS="json pb", for SECONDS=20 of CPU time'
 	@echo 'make bench [ALL=1]      benchmark against etcd: about 20 minutes; ALL=1 adds rounds, rows and curves'
+	@echo 'make bench BASE=COMMIT  also measure that commit, and name the rows that became worse'
 	@echo 'make benches            build the microbenchmarks: build/release/tests/bench/*'
 	@echo 'make soak               run randomised tests with new seeds, then real processes, for SECONDS=600 each'
 	@echo 'make compare [ALL=1]    compare the engines; TRIALS=$(TRIALS) NODES=3|5 REAL=1 (processes) ALL=1 (every script): build/compare.html'

@@ -25,16 +25,22 @@ PUT, RANGE = "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"
 LONG = 600  # seconds; more than anything here should take
 
 
+def build_go(package: str, program: str) -> str | None:
+    """Builds a package of tests/clients/go. Returns `program`, or None if Go is missing or fails."""
+    if not shutil.which("go"):
+        return None
+    print(f"building {os.path.basename(program)} with Go; the first time takes some minutes", file=sys.stderr)
+    failed = subprocess.call(["go", "build", "-buildvcs=false", "-o", program, package],
+                             cwd=os.path.join(ROOT, "tests/clients/go"), env={"GOGC": "400", **os.environ})
+    return None if failed else program
+
+
 def find_etcd(folder):
     """The program: $ETCD, or built from its Go module, or that in PATH, or Debian's."""
     if "ETCD" in os.environ:
         return os.path.abspath(os.environ["ETCD"])
-    built = os.path.join(folder, "etcd")
-    if shutil.which("go"):
-        print("building etcd from its Go module; the first time takes some minutes", file=sys.stderr)
-        if subprocess.call(["go", "build", "-buildvcs=false", "-o", built, "go.etcd.io/etcd/server/v3"],
-                           cwd=os.path.join(ROOT, "tests/clients/go"), env={"GOGC": "400", **os.environ}) == 0:
-            return built
+    if built := build_go("go.etcd.io/etcd/server/v3", os.path.join(folder, "etcd")):
+        return built
     program = shutil.which("etcd") or os.path.join(folder, "debian/usr/bin/etcd")
     # Unpacked and not installed, because the package would start a service on the usual port.
     unpack = "apt-get -q download etcd-server >&2 && dpkg -x etcd-server_*.deb debian && rm *.deb"
@@ -55,7 +61,7 @@ class EtcdNode(Node):
                 "--listen-peer-urls", peers[self.name],
                 "--initial-advertise-peer-urls", peers[self.name],
                 "--initial-cluster", ",".join(f"{name}={url}" for name, url in peers.items()),
-                "--quota-backend-bytes", str(8 << 30), "--logger", "zap", "--log-level", "error"]
+                "--quota-backend-bytes", str(8 << 30), "--logger", "zap", "--log-level", "error", *extra]
 
 
 def ask(node, path, request):
@@ -73,11 +79,12 @@ class System(Cluster):
     """A new cluster. `name` is etcd, ENGINE or ENGINE@PROGRAM."""
 
     timing = {}  # a benchmark measures the default settings
+    commits = {}  # A PROGRAM may also be one of these commits, each of which has the path of its build.
 
     def __init__(self, name, etcd, nodes, sections):
         engine, _, program = name.partition("@")
         super().__init__(nodes, engine, sections)
-        self.program = etcd if name == "etcd" else os.path.abspath(program or SYNOD)
+        self.program = etcd if name == "etcd" else os.path.abspath(self.commits.get(program, program) or SYNOD)
         self.seeds = itertools.count(1)  # else a load would find the keys of the last one in the caches
         if name == "etcd":
             self.nodes = {i: EtcdNode(self, i, n.peer_port, n.client_port) for i, n in self.nodes.items()}

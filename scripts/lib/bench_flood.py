@@ -2,8 +2,6 @@
 
 import contextlib
 import multiprocessing
-import socket
-import struct
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -11,21 +9,9 @@ from multiprocessing.sharedctypes import Synchronized
 from typing import Any
 
 from bench_cluster import LONG, PUT, RANGE, System, finish
-from raw_grpc import (
-    DATA,
-    END_STREAM,
-    HEADERS,
-    HELLO,
-    OPEN_WINDOWS,
-    WINDOW_UPDATE,
-    Caller,
-    call,
-    frame,
-    message,
-    put_request,
-    range_request,
-)
-from synod_cluster import wait_for
+from bench_reads import Reader
+from raw_grpc import OPEN_WINDOWS, Caller, put_request, range_request
+from synod_cluster import Node, wait_for
 
 Figures = dict[str, Any]
 Flood = contextlib.AbstractContextManager[None]
@@ -59,33 +45,24 @@ def polite(cluster: System, source: str, seconds: float) -> Figures:
     }
 
 
-def list_for_ever(port: int, count: "Synchronized[int]") -> None:
+def list_for_ever(node: Node, count: "Synchronized[int]") -> None:
     """Reads all keys again and again. It only skips the answers, which Python can do fast enough."""
-    with socket.create_connection((OWN_ADDRESS, port)) as s, s.makefile("rb", 1 << 20) as answers:
-        s.sendall(HELLO + OPEN_WINDOWS)
-        for stream in range(1, 1 << 31, 2):
-            s.sendall(call(stream, message(EVERYTHING), RANGE))
-            kind = flags = size = 0
-            while kind != HEADERS or not flags & END_STREAM:
-                head = answers.read(9)
-                kind, flags = head[3:5]
-                size += len(answers.read(int.from_bytes(head[:3], "big"))) * (kind == DATA)
-            if size > 0:
-                s.sendall(frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", size)))
+    with contextlib.closing(Reader(node)) as reader:
+        while True:
+            if sum(map(len, reader.call(RANGE, EVERYTHING))) > 0:
                 with count.get_lock():
                     count.value += 1
 
 
-def listers(ports: list[int], count: "Synchronized[int]") -> None:
+def listers(nodes: list[Node], count: "Synchronized[int]") -> None:
     for i in range(LISTERS):
-        threading.Thread(target=list_for_ever, args=(ports[i % len(ports)], count)).start()
+        threading.Thread(target=list_for_ever, args=(nodes[i % len(nodes)], count)).start()
 
 
 @contextlib.contextmanager
 def lists(cluster: System, run: Figures) -> Iterator[None]:
     count = multiprocessing.Value("q")
-    ports = [node.client_port for node in cluster.by_rank()]
-    process = multiprocessing.Process(target=listers, args=(ports, count))
+    process = multiprocessing.Process(target=listers, args=(cluster.by_rank(), count))
     began = time.monotonic()
     process.start()
     try:

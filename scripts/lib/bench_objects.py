@@ -12,14 +12,16 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from bench_cluster import LONG, RANGE, System, report
+from bench_cluster import LONG, RANGE, System, build_go, report
 from bench_links import call, revision
+from bench_reads import LIST_KEYS, fill_shuffled, history, paged_list, read_bytes, watched_puts
 from raw_grpc import range_request
-from synod_cluster import ROOT
 
 Figures = dict[str, Any]
 
 KEYS, VALUE_BYTES, CLIENTS = 200_000, 12_000, 128
+SMALL_KEYS, SMALL_BYTES = 50_000, 1_000
+WATCHED_PUTS = 4_000
 COMPACTIONS = 8  # while as many puts as there are keys overwrite them
 IDLE_CORES = 0.1  # a cluster that uses less has no work left
 SETTLE_PAUSES_MAX = 20
@@ -30,10 +32,7 @@ def find_etcdctl(etcd: str, folder: str) -> str | None:
     beside, built = os.path.join(os.path.dirname(etcd), "etcdctl"), os.path.join(folder, "etcdctl")
     if os.access(beside, os.X_OK):
         return beside
-    build = ["go", "build", "-buildvcs=false", "-o", built, "go.etcd.io/etcd/etcdctl/v3"]
-    if shutil.which("go") and subprocess.call(build, cwd=os.path.join(ROOT, "tests/clients/go")) == 0:
-        return built
-    return shutil.which("etcdctl")
+    return build_go("go.etcd.io/etcd/etcdctl/v3", built) or shutil.which("etcdctl")
 
 
 def written_bytes(cluster: System) -> int:
@@ -115,10 +114,11 @@ def backup(cluster: System, program: str, path: str) -> Figures:
 
 
 def files(cluster: System) -> Iterator[str]:
-    """Yields the path of each file of each node. The node may delete it at any time."""
+    """Yields the path of each file of each node, apart from its log. The node may delete it at any time."""
     for node in cluster.nodes.values():
         for folder, _, names in os.walk(node.data_dir):
-            yield from (os.path.join(folder, name) for name in names)
+            if os.path.basename(folder) not in ("log", "wal"):
+                yield from (os.path.join(folder, name) for name in names)
 
 
 def warm_page_cache(cluster: System) -> None:
@@ -129,8 +129,15 @@ def warm_page_cache(cluster: System) -> None:
                 pass
 
 
+def drop_from_cache(folder: str) -> None:
+    """Takes a Synod node's state out of the page cache. etcd maps its file, and reads all of it at the start."""
+    for path in [*Path(folder).rglob("*.ldb"), *Path(folder).rglob("*.val")]:
+        with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:  # a node may delete a table
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def disk_per_byte(cluster: System, keys: int) -> float:
-    """The space that a node's whole data directory takes for each byte of the live values."""
+    """The space that a node's state takes for each byte of the live values."""
     blocks = 0
     for path in files(cluster):
         with contextlib.suppress(FileNotFoundError):
@@ -151,21 +158,43 @@ def settle(cluster: System, keys: int, pause: float) -> Figures:
     raise TimeoutError("the disk use has not settled")
 
 
-def restart(cluster: System) -> Figures:
+def restart(cluster: System, value_bytes: int) -> Figures:
     cluster.kill()
     seconds, answer = cluster.start_until(RANGE, range_request(b"k" + b"0" * 15, b""))
-    assert len(answer) > VALUE_BYTES, "the first key is missing"
+    assert len(answer) > value_bytes, "the first key is missing"
     wait_until_idle(cluster)
     return {"seconds": seconds}
 
 
+def gets(cluster: System, keys: int, seconds: float) -> Figures:
+    read = read_bytes(cluster)
+    run = cluster.run("get", key_space=keys, clients=CLIENTS, duration=f"{max(seconds * 1000, 1):.0f}ms", warmup=0)
+    return {**run, "read_per_byte": (read_bytes(cluster) - read) / (max(run["done"], 1) * VALUE_BYTES)}
+
+
+def measure_small(cluster: System, keys: int) -> Iterator[tuple[str, Figures]]:
+    """Reads values that are too small for value files. The restart empties each node's own cache."""
+    fill_shuffled(cluster.by_rank()[0], keys, SMALL_BYTES)
+    wait_until_idle(cluster)
+    restart(cluster, SMALL_BYTES)
+    warm_page_cache(cluster)
+    *others, last = cluster.by_rank()
+    yield "lists: list", paged_list(cluster, others, keys, SMALL_BYTES)
+    yield "lists: history", history(cluster, last, keys, SMALL_BYTES)
+
+
 def measure(cluster: System, keys: int, seconds: float, etcdctl: str | None) -> Iterator[tuple[str, Figures]]:
     """Yields the name and the figures of each work. Each load of gets runs for `seconds`."""
-    gets = {"key_space": keys, "clients": CLIENTS, "duration": f"{max(seconds * 1000, 1):.0f}ms", "warmup": 0}
+    listed = min(keys, LIST_KEYS)
     yield "objects: put", fill(cluster, keys)
-    yield "objects: get", cluster.run("get", **gets)
+    yield "objects: overwrite", under_compaction(cluster, "put", keys, keys, keys / COMPACTIONS)
+    yield "objects: list", paged_list(cluster, cluster.by_rank(), listed, VALUE_BYTES)
+    yield "objects: watch", watched_puts(cluster, min(keys, WATCHED_PUTS), VALUE_BYTES, key_space=keys, clients=CLIENTS)
+    wait_until_idle(cluster)
+    yield "objects: get", gets(cluster, keys, seconds)
     warm_page_cache(cluster)
-    yield "objects: warm get", cluster.run("get", **gets)
+    yield "objects: warm get", gets(cluster, keys, seconds)
+    yield "objects: settled", settle(cluster, keys, seconds)
     own = etcdctl if cluster.engine == "etcd" else cluster.program
     backups: dict[str, Figures] = {}
     for work, program in (("objects: backup", own), ("objects: backup by etcdctl", etcdctl)):
@@ -175,6 +204,8 @@ def measure(cluster: System, keys: int, seconds: float, etcdctl: str | None) -> 
                     backups[program] = backup(cluster, program, os.path.join(folder, "backup"))
                 os.sync()
             yield work, backups[program]
-    yield "objects: restart", restart(cluster)
-    yield "objects: overwrite", under_compaction(cluster, "put", keys, keys, keys / COMPACTIONS)
-    yield "objects: settled", settle(cluster, keys, seconds)
+    yield "objects: restart", restart(cluster, VALUE_BYTES)
+    if cluster.engine != "etcd":
+        for node in cluster.nodes.values():
+            drop_from_cache(node.data_dir)
+        yield "objects: cold list", paged_list(cluster, cluster.by_rank(), listed, VALUE_BYTES)

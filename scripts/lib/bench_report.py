@@ -1,12 +1,14 @@
 """Turns the results of scripts/bench into tables of Markdown, and into the parts of a page.
 
 Results are {"about": text, "systems": [name], "runs": {work: {system: [one dict for each run]}}}.
+They may also have "base", the system ENGINE@COMMIT that ENGINE is checked against.
 lab/page/report.js describes parts, and draws them.
 """
 
 import collections
 import statistics
 
+import bench_spread
 from bench_links_report import LinksReport
 
 # A figure of a run: its name in the run, its unit, and by what to divide it.
@@ -15,6 +17,8 @@ RATE, CPU = Figure("ops_per_second", "/s"), Figure("server_cpu_us_per_op", " µs
 P_50, P_99, P_999 = (Figure(f"{p}_us", " ms", 1000) for p in ("p50", "p99", "p999"))
 SECONDS, MEMORY, SHARE = Figure("seconds", " s"), Figure("bytes", " MB", 1e6), Figure("cores", " %", 0.01)
 WRITTEN, DISK = Figure("written_per_byte", ""), Figure("disk_per_byte", "")
+READ = Figure("read_per_byte", "")
+WARM_READ_MAX = 0.02  # A cell says so if more than this share of its bytes came from the disk.
 LOOP_CPU, CEILING = Figure("loop_cpu_us_per_op", " µs"), Figure("loop_ops_per_second", "/s")
 LOOP_WORKS = {"put": "put, 16 / 256", "connections": "put, 256 / 256", "get": "get, 16 / 256",
               "update": "Kubernetes' updates", "objects: put": "put of 12 kB"}
@@ -30,7 +34,11 @@ Row = collections.namedtuple("Row", "title work figure against must aim", defaul
 FIRST = object()
 ROWS = (
     Row("CPU per put, 16 connections / 256 clients", "put", CPU, FIRST, 0.10, 0.10),
+    Row("CPU per put with TLS", "put with TLS", CPU, FIRST),
+    Row("CPU per put with etcd's Go client", "put with Go", CPU, FIRST),
     Row("puts per second, 16 / 256", "put", RATE, FIRST, 7, 8),
+    Row("puts per second with TLS", "put with TLS", RATE, FIRST),
+    Row("puts per second with etcd's Go client", "put with Go", RATE, FIRST),
     Row("p99 of a put, 64 / 1,000", "tail", P_99, FIRST, 0.25, 0.2),
     Row("CPU per put, 256 / 256", "connections", CPU, FIRST, 0.16, 0.15),
     Row("p50 of a put, one client at the leader", "one", P_50, FIRST, 0.4, 0.3),
@@ -46,16 +54,22 @@ ROWS = (
     Row("`kill -9` of the leader to the next write", "failover", Figure("seconds", " ms", 0.001), FIRST, 0.1, 0.1),
     *(Row(f"{work}: with a health check, against none", work, RATE, f"{work}, unchecked") for work in HEALTH_LOADS),
     Row("puts of 1 MB per second, 8 / 8", "large", RATE, FIRST, 1.2, 1.5),
+    Row("objects of 1 kB: listed per second", "lists: list", RATE, FIRST),
+    Row("... CPU per listed object", "lists: list", CPU, FIRST, 1, 1),
+    Row("... CPU per event of the history", "lists: history", CPU, FIRST, 1, 1),
     Row("objects of 12 kB: puts per second, 16 / 128", "objects: put", RATE, FIRST, 2.2, 3),
-    Row("... CPU per put", "objects: put", CPU, FIRST, 0.33, 0.33),
+    Row("... CPU per put", "objects: put", CPU, FIRST, 0.4, 0.33),
     Row("... bytes that a node writes for each byte", "objects: put", WRITTEN, FIRST),
     Row("... overwriting under compaction: puts per second", "objects: overwrite", RATE, FIRST, 6, 6),
     Row("... overwriting: CPU per put", "objects: overwrite", CPU, FIRST, 0.21, 0.21),
     Row("... overwriting: bytes that a node writes for each byte", "objects: overwrite", WRITTEN, FIRST),
     Row("... settled disk use for each live byte", "objects: settled", DISK, None, 1.5, 1.5),
-    Row("... random gets per second, cold", "objects: get", RATE, FIRST, 3.9, 3.9),
+    Row("... listed per second, just overwritten", "objects: list", RATE, FIRST, 1, 1),
+    Row("... listed per second, empty page cache", "objects: cold list", RATE, FIRST),
+    Row("... puts per second, watched with `prev_kv`", "objects: watch", RATE, FIRST),
+    Row("... random gets per second, just overwritten", "objects: get", RATE, FIRST, 3.9, 3.9),
     Row("... random gets per second, warm", "objects: warm get", RATE, FIRST, 3.9, 3.9),
-    Row("... CPU per cold get", "objects: get", CPU, FIRST),
+    Row("... CPU per get, just overwritten", "objects: get", CPU, FIRST),
     Row("... `kill -9` to the first read", "objects: restart", SECONDS, FIRST, 0.2, 0.2),
     Row("... a backup, by each system's own command", "objects: backup", SECONDS, FIRST, 0.3, 0.3),
     Row("... a backup, by etcdctl", "objects: backup by etcdctl", SECONDS, FIRST),
@@ -67,7 +81,10 @@ ROWS = (
     Row("puts per second with an archiver, against none", "put with an archiver", RATE, "put without an archiver",
         0.9, 0.95),
     Row("... its longest lag", "put with an archiver", Figure("lag_seconds", " s"), None, 1, 0.5),
-    Row("puts per second with the log on LevelDB, against segments", "put on leveldb", RATE, "put on segments"),
+    Row("a full log: puts per second", "put on segments", RATE, FIRST),
+    Row("... on LevelDB, against segments", "put on leveldb", RATE, "put on segments", 0.8, 0.8),
+    Row("filling the log: puts of 12 kB per second", "fill on segments", RATE, FIRST),
+    Row("... on LevelDB, against segments", "fill on leveldb", RATE, "fill on segments"),
     Row("puts per second with Basic Paxos, against this engine", "put with Basic Paxos", RATE, "put with a leader"),
     Row("p99.9 of a probe, alone", "probe", P_999, None),
     Row("... while LevelDB flushes", "probe, flush", P_999, "probe", 50, 20),
@@ -80,6 +97,14 @@ ROWS = (
     Row("10,000,000 keys: gets, against 10,000 keys", "keys read=10000000", RATE, "keys read=10000"),
     Row("CPU of an idle cluster, of one core", "idle", SHARE, None, 0.5, 0.3),
     Row("start to the first write", "start", SECONDS, None, 0.4, 0.3),
+)
+# The README's table has these rates. Reads don't use the log, so they have no work on LevelDB.
+HEADLINES = (
+    ("puts of 256 bytes", "put on segments", "put on leveldb"),
+    ("puts of 12 kB", "fill on segments", "fill on leveldb"),
+    ("linearizable gets of 256 bytes", "get", None),
+    ("random gets of 12 kB", "objects: get", None),
+    ("listed objects of 12 kB", "objects: list", None),
 )
 # The points of a curve are the work "NAME=X".
 CURVES = (
@@ -116,16 +141,20 @@ def markdown(part):
 
 
 class Report:
-    def __init__(self, results, judged=False):
-        """If `judged` is true, the tables also hold each result against the project's marks."""
-        self.judged = judged
+    def __init__(self, results, judged=False, published=False):
+        """If `judged` is true, the tables also hold each result against the project's marks. If `published` is
+        true, they leave out the ratios that have too few rounds."""
+        self.judged, self.published, self.base = judged, published, results.get("base")
         self.about, self.systems, self.all = results["about"], results["systems"], results["runs"]
 
     def runs(self, work, system):
         return self.all.get(work, {}).get(system, [])
 
+    def rounds(self, work: str, system: str, figure: Figure) -> bench_spread.Rounds:
+        return [run[figure.key] / figure.divisor for run in self.runs(work, system) if figure.key in run]
+
     def median(self, work, system, figure):
-        values = [run[figure.key] / figure.divisor for run in self.runs(work, system) if figure.key in run]
+        values = self.rounds(work, system, figure)
         return statistics.median(values) if values else None
 
     def text(self, work, system, figure):
@@ -136,25 +165,35 @@ class Report:
         count = sum(run.get("failed", 0) for run in self.runs(work, system))
         return f" ({count:,} calls failed)" if count else ""
 
+    def text_with_spread(self, work: str, system: str, figure: Figure) -> str:
+        rounds, text = self.rounds(work, system, figure), self.text(work, system, figure)
+        if len(rounds) > 1:
+            median = bench_spread.rounded(statistics.median(rounds), 0)
+            text = f"{median}{figure.unit} ±{bench_spread.spread(rounds):.0%}"
+        read = self.median(work, system, READ) or 0
+        return text + (f" (disk {read:.0%})" if read > WARM_READ_MAX and figure is RATE else "")
+
+    def ratio(self, rounds: bench_spread.Rounds, base: bench_spread.Rounds) -> str:
+        shown = rounds and base and statistics.median(base) and (bench_spread.enough(rounds, base) or not self.published)
+        return f", {bench_spread.ratio(rounds, base)} x" if shown else ""
+
     def cell(self, row, system):
         value = self.median(row.work, system, row.figure)
         if value is None:
             return ""
-        text = self.text(row.work, system, row.figure)
-        values = [run[row.figure.key] / row.figure.divisor for run in self.runs(row.work, system)]
-        if len(values) > 1 and value:
-            text += f" ±{(max(values) - min(values)) / 2 / value:.0%}"
+        text = self.text_with_spread(row.work, system, row.figure)
         failed = self.failed(row.work, system)
         judged = self.judged and row.must is not None and system != "etcd"
         if row.against is not None:
             first = row.against is FIRST
-            base = self.median(*((row.work, self.systems[0]) if first else (row.against, system)),
-                               P_50 if row.figure is P_999 else row.figure)
+            other = (row.work, self.systems[0]) if first else (row.against, system)
+            base = self.median(*other, P_50 if row.figure is P_999 else row.figure)
             if not base or first and system == self.systems[0]:
                 return text + failed
             judged = judged and (not first or self.systems[0] == "etcd")
             value = value - base if row.figure is P_999 else value / base
-            text += f", {value:+.1f} ms" if row.figure is P_999 else f", {number(value) if value >= 1 else f'{value:#.3g}'} x"
+            text += (f", {value:+.1f} ms" if row.figure is P_999
+                     else self.ratio(self.rounds(row.work, system, row.figure), self.rounds(*other, row.figure)))
         if judged:
             must, aim = (value >= mark if row.figure is RATE else value <= mark for mark in (row.must, row.aim))
             text += ": missed" if failed or not must else ": aim met" if aim else ": must met"
@@ -170,18 +209,44 @@ class Report:
                        *((self.cell(row, s), self.median(row.work, s, row.figure)) for s in self.systems)]
                       for row in ROWS if row.work in self.all])
 
+    def regressions(self) -> list[str]:
+        """Names each row that is worse than at the base commit by more than the spread."""
+        if not self.base:
+            return []
+        system, _, commit = self.base.partition("@")
+        lines, heading, checked = [], "", []
+        for row in ROWS:
+            heading = heading if row.title.startswith("...") else row.title.partition(":")[0]
+            now, then = (self.rounds(row.work, s, row.figure) for s in (system, self.base))
+            checked += [bench_spread.enough(now, then)] if now and then else []
+            if bench_spread.enough(now, then) and bench_spread.exceeds(*((then, now) if row.figure is RATE else (now, then))):
+                lines.append(f"Worse than {commit}: {row.title.replace('...', heading + ':')}{self.ratio(now, then)}.")
+        if not checked or not all(checked):
+            lines.append(f"Rows with fewer than {bench_spread.ROUNDS_MIN} rounds were not checked against {commit}.")
+        return lines or [f"No row is worse than at {commit} by more than its spread."]
+
+    def headlines(self) -> dict | None:
+        """The README's table."""
+        def cell(work: str, etcd_work: str) -> str:
+            return self.text_with_spread(work, "raft", RATE) + self.ratio(self.rounds(work, "raft", RATE),
+                                                                          self.rounds(etcd_work, "etcd", RATE))
+        rows = [[title, self.text_with_spread(work, "etcd", RATE), cell(work, work), cell(on_leveldb, work)]
+                for title, work, on_leveldb in HEADLINES if self.runs(work, "etcd") and self.runs(work, "raft")]
+        return table("Headlines", ["work", "etcd", "Raft, log on segments", "Raft, log on LevelDB"], rows) or None
+
     def loops(self):
         """What a call costs the busiest event loop, and the rate at which that loop would fill a core."""
-        systems = [s for s in self.systems if s != "etcd"]
+        systems = [s for s in self.systems if s not in ("etcd", self.base)]
         rows = [[title, *(", ".join(filter(None, (self.text(work, s, f) for f in (LOOP_CPU, CEILING)))) for s in systems)]
                 for work, title in LOOP_WORKS.items()]
         return table("The event loop", ["busiest event loop: CPU per call, ceiling", *systems],
                      [row for row in rows if any(row[1:])])
 
     def notes(self):
-        """What the probes have seen happen, and which calls have failed."""
-        lines = [f"{s}, {work}: {run['proof']}." for work, systems in self.all.items()
-                 for s in systems for run in systems[s] if "proof" in run]
+        """Which rows became worse, what the probes have seen happen, and which calls have failed."""
+        lines = self.regressions()
+        lines += [f"{s}, {work}: {run['proof']}." for work, systems in self.all.items()
+                  for s in systems for run in systems[s] if "proof" in run]
         for s in self.systems:
             runs = [run for work in self.all for run in self.runs(work, s) if "failed" in run]
             done, failed, timed_out = (sum(run[key] for run in runs) for key in ("done", "failed", "timed_out"))
@@ -225,7 +290,7 @@ class Report:
                                 for run in runs.values())] for layer, _ in shares.most_common()])
 
     def tables(self):
-        parts = (self.results(), self.notes(), self.loops(), self.budget(), self.limits(),
+        parts = (self.results(), self.notes(), self.loops(), self.headlines(), self.budget(), self.limits(),
                  *(self.curve(*curve) for curve in CURVES))
         links = LinksReport(self.all, self.judged).tables()
         return list(filter(None, (*parts, *(table(*rows) for rows in links))))

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench_cluster import PUT, RANGE, System, ask
-from bench_objects import VALUE_BYTES, fill, under_compaction
+from bench_objects import VALUE_BYTES, drop_from_cache, fill, under_compaction
 from commands import Newcomer
 from raw_grpc import put_request, range_request
 from synod_cluster import SYNOD, Node, wait_for
@@ -134,13 +134,6 @@ class Measurement:
 def run(*words: str) -> None:
     """Runs a command of synod, whose progress goes to the terminal."""
     subprocess.run([SYNOD, *words], stdout=subprocess.DEVNULL, check=True)
-
-
-def drop_from_cache(folder: str) -> None:
-    """Otherwise a small store would be read from memory, and a large one from the disk."""
-    for path in [*Path(folder).rglob("*.ldb"), *Path(folder).rglob("*.val")]:
-        with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:  # a node may delete a table
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def measure(nodes: int, gigabytes: float, calls: int) -> Figures:

@@ -2,6 +2,7 @@
 (D1, K2). go/main.go is the load, and checks that."""
 
 import contextlib
+import json
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -107,3 +108,11 @@ def test_members_change_under_load():
                 go()
                 go(f"{at} remove 1", "2 3")  # the writers are using it
                 c[1].wait()
+
+
+def test_the_load_of_the_benchmark_counts_puts_that_were_applied() -> None:
+    program = build("go-bench", "bench", "build")
+    with Cluster(nodes=1) as c:
+        c.start()
+        output = subprocess.check_output([program, "--warmup=0", "--duration=50ms", *c.endpoints], timeout=PATIENCE)
+        assert 0 < json.loads(output)["done"] <= c[1].metric("etcd_mvcc_put_total")

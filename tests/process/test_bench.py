@@ -114,7 +114,8 @@ def script(folder, words, **streams):
 
 def test_script_names_a_mistake_before_it_measures():
     with tempfile.TemporaryDirectory() as folder:
-        for mistake, named in (("--set storage.flus=3", "flus"), ("--show none.json", "none.json")):
+        for mistake, named in (("--set storage.flus=3", "flus"), ("--show none.json", "none.json"),
+                               ("--base nowhere", "no commit nowhere")):
             bench = script(folder, f"idle --systems raft {mistake}", stderr=subprocess.PIPE)
             tables, error = bench.communicate(timeout=PATIENCE)
             assert bench.returncode and not tables and named in error and "Traceback" not in error, error
@@ -163,6 +164,7 @@ def test_script_replaces_only_the_results_of_the_performance_page(tmp_path):
     original = Path(ROOT, "docs/guide/performance.md").read_text()
     runs = {"etcd": [{"ops_per_second": 100, "p99_us": 9000}],
             "raft": [{"ops_per_second": 400, "p99_us": 3000, "loop_cpu_us_per_op": 20, "loop_ops_per_second": 50000}]}
+    runs = {system: 3 * rounds for system, rounds in runs.items()}
     results, page = tmp_path / "bench.json", tmp_path / "page"
     results.write_text(json.dumps({"about": "A run.", "systems": list(runs), "runs": {"update": runs}}))
 
@@ -175,8 +177,25 @@ def test_script_replaces_only_the_results_of_the_performance_page(tmp_path):
     status, text = written_into(original)
     before, tables, after = re.split(r"<!-- \w+ of the results -->", text)
     assert status == 0 and [before, after] == re.split(r"<!-- \w+ of the results -->", original)[::2]
-    assert "| 100/s | 400/s, 4.00 x |" in tables and "| 20.0 µs, 50,000/s |" in tables and "backup" not in tables
+    assert "| 100/s ±0% | 400/s ±0%, 4.00 x |" in tables and "| 20.0 µs, 50,000/s |" in tables and "backup" not in tables
     assert written_into("Another page.\n") == (1, "Another page.\n")
+
+
+def test_script_publishes_only_what_the_rounds_support(tmp_path: Path) -> None:
+    def rounds(*figures: tuple[float, float]) -> list[dict[str, float]]:
+        return [{"ops_per_second": rate, "server_cpu_us_per_op": cpu} for rate, cpu in figures]
+
+    steady = rounds((1000, 10), (1010, 10), (990, 10))
+    runs = {"put": rounds((595, 5), (450, 5), (750, 5)), "get": rounds((900, 12), (700, 12), (1100, 12)),
+            "objects: warm get": [{"ops_per_second": 500, "read_per_byte": 0.4}]}
+    results, page = tmp_path / "bench.json", tmp_path / "page"
+    results.write_text(json.dumps({"about": "", "systems": ["raft@abc", "raft"], "base": "raft@abc",
+                                   "runs": {work: {"raft@abc": steady, "raft": now} for work, now in runs.items()}}))
+    page.write_text("<!-- begin of the results -->\n<!-- end of the results -->\n")
+    script(tmp_path, f"--show {results} --into {page}").communicate(timeout=PATIENCE)
+    text = page.read_text()
+    assert "| 595/s ±25%, 0.6 x |" in text and "| 500/s (disk 40%) |" in text and "fewer than 3 rounds" in text, text
+    assert re.findall(r"Worse than abc: (.*?),", text) == ["puts per second", "CPU per get"], text
 
 
 @pytest.mark.long
