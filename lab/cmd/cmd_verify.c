@@ -188,7 +188,7 @@ static int report(const struct cmd_args *args, const struct target *t,
     struct cmd_result page;
     print_leftovers(t, r);
     (void) putchar('\n');
-    verify_show_text(r, stdout);
+    verify_show_text(r, t, stdout);
     cmd_result_begin(&page, args, "Synod: the check of a running cluster", "", "--output " OUTPUT);
     verify_show_json(r, t, &page.json);
     int err = cmd_result_end(&page, files, error);
@@ -250,9 +250,10 @@ const struct cmd cmd_verify = {
     .about = "check a running cluster of Synod or etcd while you break it",
     .usage = "[--endpoints LIST | --dir DIR] [--duration T]",
     .description =
-        "Reads and writes a running store with etcd's API, and prints a line each\n"
-        "second. At the end it says whether the answers were linearizable and whether an\n"
-        "acknowledged write was lost, and writes a page with the timeline.\n"
+        "Reads, writes and watches a running store with etcd's API, and prints a line\n"
+        "each second. At the end it says whether all answers and events fit one\n"
+        "linearizable history, whether an acknowledged write was lost, and what it could\n"
+        "not check. It also writes a page with the timeline.\n"
         "\n"
         "It injects no faults. It touches only a fresh prefix, never compacts, stops\n"
         "well below the store's quota, and removes its keys.\n",

@@ -471,6 +471,7 @@ static struct real *real_new(const struct scenario *scenario)
                                .ask_us = 50000};
     r->scenario = scenario;
     r->etcd = scenario->engine == &etcd_engine;
+    r->world.foreign = r->etcd;
     r->run_us = UINT64_MAX;
     r->up_us = uv_hrtime() / 1000 + HANG_US;
     arena_init(&r->arena, 4096, 1 << 20);

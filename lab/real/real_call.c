@@ -95,12 +95,22 @@ static int refusal(const struct client_result *r)
     }
 }
 
+/* Whether the only copy of a request got an error that no store gives after applying it. A lack
+ * of space is not one, because etcd applies the write that exceeds its quota. */
+static bool is_rejection(const struct client_result *r)
+{
+    return r->attempts == 1 &&
+           (r->status == GRPC_INVALID_ARGUMENT || r->status == GRPC_PERMISSION_DENIED ||
+            r->status == GRPC_UNIMPLEMENTED ||
+            refusal_begins(r->text, REFUSAL_ETCD "too many requests"));
+}
+
 static int err_of(const struct sender *c, const struct client_result *r)
 {
     bool compacts = c->response == &api__compaction_response__descriptor;
     if (c->calls->options.foreign && r->outcome != CLIENT_OK &&
         !(compacts && r->cause == ERR_COMPACTED)) {
-        return r->attempts > 0 ? ERR_TIMEOUT : ERR_UNREACHABLE;
+        return r->attempts > 0 && !is_rejection(r) ? ERR_TIMEOUT : ERR_UNREACHABLE;
     }
     switch (r->outcome) {
     case CLIENT_OK:
@@ -123,6 +133,20 @@ struct run_configuration real_calls_configuration(const struct ProtobufCMessage 
         .engine = engine == NULL ? 0 : engine_number(engine),
         .index = told->index,
     };
+}
+
+void real_calls_watched(struct run *run, uint32_t stream, const struct client_result *result)
+{
+    ProtobufCMessage *response = NULL;
+    struct arena arena;
+    arena_init(&arena, 1 << 14, SIZE_MAX / 4);
+    if (pb_unpack(&api__watch_response__descriptor, blob_bytes(result->message), &arena,
+                  &response) == OK) {
+        run_watched(run, stream, (const Api__WatchResponse *) response, OK);
+    } else {
+        run_fail(run, "K5", "stream %u gets an invalid WatchResponse", stream);
+    }
+    arena_release(&arena);
 }
 
 static void on_done(void *ctx, const struct client_result *r)
@@ -215,6 +239,11 @@ void real_calls_cancel(struct real_calls *calls, uint32_t client)
         client_cancel(c->via, c->call);
         c->via = NULL;
     }
+}
+
+struct client *real_calls_client(struct real_calls *calls, uint32_t client)
+{
+    return calls->callers[client].once;
 }
 
 static int connect_caller(struct sender *c, struct uv_loop_s *loop, struct buf *error)

@@ -13,6 +13,8 @@
 #include "lab/run/run.h"
 #include "net/tls/tls_channel.h"
 
+struct client;
+struct client_result;
 struct uv_loop_s;
 struct real_calls;
 
@@ -22,7 +24,8 @@ struct real_calls_options {
     struct tls_files tls;
     const char *user; /* If this is NULL, the clients do not log in. */
     const char *password;
-    /* The store need not be Synod, so no error proves that a write that was sent is not applied. */
+    /* The store need not be Synod, so only an error that rejects the request itself proves that a
+     * write that was sent is not applied. */
     bool foreign;
     void (*on_answer)(void *ctx, uint32_t client, const struct run_answer *answer);
     void *ctx;
@@ -35,9 +38,14 @@ MUST_USE int real_calls_new(struct uv_loop_s *loop, const struct real_calls_opti
 void real_calls_begin(struct real_calls *calls, const struct run_call *call);
 /* on_answer does not come any more. */
 void real_calls_cancel(struct real_calls *calls, uint32_t client);
+/* Lends a client's connections and login, for a stream beside its calls. */
+struct client *real_calls_client(struct real_calls *calls, uint32_t client);
 void real_calls_close(struct real_calls *calls); /* later turns of the loop close what is open */
 
 /* What a ConfigurationResponse says, without the members. */
 struct run_configuration real_calls_configuration(const struct ProtobufCMessage *response);
+
+/* Decodes a message of a Watch stream, and reports it to the run. */
+void real_calls_watched(struct run *run, uint32_t stream, const struct client_result *result);
 
 #endif

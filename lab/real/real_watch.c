@@ -18,7 +18,6 @@ enum { WAITING_MAX = 16 }; /* a create and a cancel for each watcher, at least *
 struct real_stream {
     struct real *real;
     uint32_t number;
-    uint32_t node;
     uv_loop_t loop;
     struct client *client;
     uint64_t call; /* 0: the first request will begin it */
@@ -30,22 +29,13 @@ struct real_stream {
 static void on_message(void *ctx, const struct client_result *result)
 {
     struct real_stream *s = ctx;
-    ProtobufCMessage *response = NULL;
-    struct arena arena;
     for (uint32_t i = 0; i < s->waiting_count; i++) {
         ERR_IGNORE(client_send(s->client, s->call, s->waiting[i])); /* then on_done comes */
         blob_unref(s->waiting[i]);
     }
     s->waiting_count = 0;
     s->credit -= s->credit > 0 ? 1 : 0;
-    arena_init(&arena, 1 << 14, SIZE_MAX / 4);
-    if (pb_unpack(&api__watch_response__descriptor, blob_bytes(result->message), &arena,
-                  &response) == OK) {
-        run_watched(s->real->run, s->number, (const Api__WatchResponse *) response, OK);
-    } else {
-        run_fail(s->real->run, "K5", "node %u sends an invalid WatchResponse", s->node);
-    }
-    arena_release(&arena);
+    real_calls_watched(s->real->run, s->number, result);
 }
 
 static void on_done(void *ctx, const struct client_result *result)
@@ -76,7 +66,7 @@ void real_watch(struct world *w, uint32_t stream, uint32_t node, struct caller c
     struct real *r = (struct real *) w;
     struct real_stream *s = xmalloc(sizeof *s);
     struct client_options o;
-    *s = (struct real_stream){.real = r, .number = stream, .node = node, .credit = UINT64_MAX};
+    *s = (struct real_stream){.real = r, .number = stream, .credit = UINT64_MAX};
     client_options_init(&o);
     o.endpoints = &r->endpoints[node - 1];
     o.endpoints_count = 1;

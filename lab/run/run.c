@@ -385,7 +385,7 @@ void run_free(struct run *r)
     r->result->virtual_us = run_now(r);
     r->result->engine = engine_number(run_engine(r));
     free(r->configurations);
-    free(r->ledger.cells);
+    ledger_free(r->ledger.checker);
     rights_release(&r->rights);
     run_clients_release(r);
     run_keys_release(&r->keys);

@@ -20,6 +20,7 @@
 #define SYNOD_LAB_RUN_RUN_H
 
 #include "base/bytes.h"
+#include "lab/check/ledger.h"
 #include "lab/check/rights.h"
 #include "lab/run/result.h"
 
@@ -169,10 +170,24 @@ struct world {
     uint64_t strict_timeout_min_us; /* of a call then */
     uint64_t slack_us;              /* added to waits that only a hang may use up */
     uint64_t ask_us;                /* between two looks at how nodes are */
-    /* Somebody else runs the nodes, so the world needs only now, wake, call and cancel. The run
-     * neither heals nor compares the nodes, and reads its keys back even after a violation. */
+    /* The store need not be Synod, so watchers rely only on what every etcd does (run_watch.c). */
+    bool foreign;
+    /* Somebody else runs and uses the foreign store, so the world needs only now, wake, call,
+     * cancel, watch and send. The run neither heals nor compares the nodes, and reads its keys back
+     * even after a violation. Each stream gets one request, whose range the world fills in. */
     bool unmanaged;
     const char *prefix; /* Unless NULL, this precedes the clients' keys; see RUN_PREFIX_MAX. */
+    int64_t origin;     /* If unmanaged, the prefix was empty at this revision. */
+};
+
+/* How much of an unmanaged store's history a run has seen. Sets have the bit 1 << (node - 1). */
+struct run_coverage {
+    bool read_back; /* Every key was read at the end. */
+    struct ledger_totals totals;
+    uint64_t resumes;   /* This many watches have delivered events after they were resumed. */
+    uint32_t unwatched; /* These nodes have delivered no event. */
+    uint32_t behind;    /* These nodes have delivered events, but not the last ones. */
+    uint32_t compacted; /* A compaction has hidden events from the watches of these nodes. */
 };
 
 /* All is borrowed until run_free. hooks NULL: none. */
@@ -182,6 +197,8 @@ void run_begin(struct run *r);
 void run_turn(struct run *r);
 bool run_over(const struct run *r); /* finished, or red */
 const char *run_phase_name(const struct run *r);
+/* Audits the ledger of an unmanaged run, which need not be over. That may fail the run. */
+struct run_coverage run_conclude(struct run *r);
 void run_free(struct run *r); /* NULL is legal */
 /* Carries out a step now. Returns false if it has not happened, because nobody has its role or
  * there was nothing to break. */

@@ -54,7 +54,7 @@ static void seen(struct run *r, struct run_key key, int64_t revision, uint64_t v
     char text[KEY_SIZE + 1] = "";
     uint64_t place = (uint64_t) key.space << KEY_BITS | key.number;
     uint64_t by_value = hash64_mix(value, place) | UINT64_C(1) << 63;
-    uint64_t by_revision = place << REVISION_BITS | (uint64_t) revision;
+    uint64_t by_revision = place << REVISION_BITS ^ (uint64_t) revision;
     uint64_t had = 0;
     if (!keep_number(&r->seen, by_value, (uint64_t) revision, &had)) {
         ERR_IGNORE((int) run_key_text(text, key).size);
@@ -67,7 +67,6 @@ static void seen(struct run *r, struct run_key key, int64_t revision, uint64_t v
         run_fail(r, "K4", "key %s at revision %" PRId64 " was %" PRIu64 " and is %" PRIu64, text,
                  revision, had, value);
     }
-    run_ledger_wrote(r, key, revision, DEED_PUT);
 }
 
 void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value)
@@ -128,7 +127,8 @@ static void wrote(struct run *r, struct run_client *c, int64_t revision)
     const struct run_op *op = &c->op;
     char text[LIST_SIZE];
     if (op->kind == SCENARIO_OP_APPEND) {
-        saw_list(r, c, op->key, &(struct told_key){true, run_list_extended(c, text), revision});
+        saw_list(r, c, op->key,
+                 &(struct told_key){true, run_list_extended(c, text), revision, NULL});
     } else if (op->kind == SCENARIO_OP_DEL && op->key.space == KEY_LIST) {
         saw_list(r, c, op->key, &(struct told_key){.there = false});
     } else if (op->kind == SCENARIO_OP_DEL) {
@@ -210,9 +210,6 @@ static bool answer_op(struct run *r, struct run_client *c, const struct told *to
         break;
     case SCENARIO_OP_DEL:
         h->ok = told->deleted > 0;
-        if (h->ok) {
-            run_ledger_wrote(r, op->key, told->revision, DEED_DELETE);
-        }
         break;
     case SCENARIO_OP_TXN:
         answer_txn(r, c, told);
@@ -253,6 +250,7 @@ enum op_end run_op_answer(struct run *r, struct run_client *c,
     if (c->op.kind == SCENARIO_OP_LOCAL) {
         ERR_IGNORE((int) saw(r, c, c->op.key, &told.keys[0]).size);
         check_local(r, c, told.revision);
+        run_ledger_answer(r, c, &told, false);
         run_count(r, COUNT_READS_OK);
         return OP_DONE;
     }
@@ -261,6 +259,7 @@ enum op_end run_op_answer(struct run *r, struct run_client *c,
     if (current) {
         check_order(r, c, told.revision, changed);
     }
+    run_ledger_answer(r, c, &told, changed);
     if (c->op.kind == SCENARIO_OP_APPEND && !changed) {
         return OP_LOST_A_RACE;
     }
@@ -278,5 +277,8 @@ void run_op_end(struct run *r, struct run_client *c, uint8_t result)
         struct history_op *h = history_at(r->history, c->op.number);
         h->result = result;
         h->return_ns = run_tick_ns(r);
+        if (result == HIST_FAIL || (result == HIST_OK && !h->ok)) {
+            run_ledger_refuse(r, &c->op);
+        }
     }
 }

@@ -18,7 +18,6 @@
 enum {
     VALUE_SPREAD = 176,      /* bytes behind the number, unless the scenario has sizes of values */
     COMPACT_BEHIND_MAX = 50, /* revisions */
-    STORED_KEY_SIZE = RUN_PREFIX_MAX + KEY_SIZE,
 };
 
 /* Keys and values. */
@@ -115,8 +114,7 @@ struct bytes run_list_extended(const struct run_client *c, char text[LIST_SIZE])
 
 /* Requests. */
 
-/* Returns the key as the store sees it. The history and all messages leave the prefix out. */
-static struct bytes stored_key(const struct run *r, char text[STORED_KEY_SIZE], struct run_key key)
+struct bytes run_stored_key(const struct run *r, char text[STORED_KEY_SIZE], struct run_key key)
 {
     const char *prefix = r->world->prefix == NULL ? "" : r->world->prefix;
     size_t size = strlen(prefix);
@@ -139,7 +137,7 @@ static void ask_txn(struct run *r, const struct run_op *op, struct bytes key)
     char text[STORED_KEY_SIZE];
     struct run_key pair = run_pair_of(op->key);
     ask_pair(&r->request,
-             &(struct ask_pair){.keys = {key, stored_key(r, text, pair)},
+             &(struct ask_pair){.keys = {key, run_stored_key(r, text, pair)},
                                 .values = {run_value_text(r, &r->values[0], op->key, op->value),
                                            run_value_text(r, &r->values[1], pair, op->value + 1)},
                                 .reads = op->variant != TXN_WRITE,
@@ -152,7 +150,8 @@ uint8_t run_op_encode(struct run *r, const struct run_client *c, bool local)
     struct buf *out = &r->request;
     char name[STORED_KEY_SIZE];
     char text[LIST_SIZE];
-    struct bytes key = stored_key(r, name, op->key);
+    struct bytes key = run_stored_key(r, name, op->key);
+    run_ledger_send(r, c);
     buf_clear(out);
     switch (op->kind) {
     case SCENARIO_OP_PUT:

@@ -102,10 +102,21 @@ static void finish(struct run *r)
     } else if (verdict == LINCHECK_GAVE_UP) {
         run_count(r, COUNT_UNDECIDED);
     }
+    if (r->ledger.checker != NULL) {
+        (void) ledger_audit(r->ledger.checker);
+    }
     check_totals(r);
     if (!r->result->red) {
         run_check_requirements(r);
     }
+}
+
+struct run_coverage run_conclude(struct run *r)
+{
+    struct run_coverage coverage = {.read_back = r->phase >= PHASE_DRAIN,
+                                    .totals = ledger_audit(r->ledger.checker)};
+    run_streams_cover(r, &coverage);
+    return coverage;
 }
 
 static void drain(struct run *r, bool late)

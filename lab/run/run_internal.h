@@ -32,9 +32,11 @@
 #include "lab/scenario/trigger.h"
 
 struct Api__KeyValue;
+struct told;
 
 enum {
     KEY_SIZE = 16,
+    STORED_KEY_SIZE = RUN_PREFIX_MAX + KEY_SIZE,
     LIST_MAX = 300, /* bytes; the client that would extend a longer list deletes it */
     LIST_SIZE = LIST_MAX + 32,
     PATIENCE_US = 200000, /* beyond the deadline of a call: the node is gone */
@@ -147,9 +149,6 @@ struct run_operator {
     struct change change; /* READS: zero */
 };
 
-/* What a revision does to a key. Several bits: one of these. */
-enum deed { DEED_NOTHING = 1, DEED_PUT = 2, DEED_DELETE = 4, DEED_ANY = 7 };
-
 struct ledger_key {
     struct run_key key;
     char text[KEY_SIZE];
@@ -157,12 +156,11 @@ struct ledger_key {
     bool there;        /* as the log shows */
 };
 
-struct ledger {
+struct run_ledger {
+    struct ledger *checker; /* NULL unless scenario_coordinates */
     struct ledger_key keys[LEDGER_KEYS_MAX];
-    uint32_t width;             /* so many keys, and cells of a revision */
+    uint32_t width;             /* the number of keys */
     uint32_t first[KEY_SPACES]; /* in `keys` */
-    struct ledger_cell *cells;
-    uint64_t cells_count;
     int64_t revision;  /* the last one that the log shows */
     int64_t compacted; /* as the log shows; without it, the highest that a client has asked for */
 };
@@ -179,7 +177,9 @@ struct run_watcher {
     uint8_t deeds; /* that pass its filter */
     bool prev_kv, fragment;
     uint64_t since; /* its node had applied so much when it was asked for */
-    uint64_t next;  /* it knows all before this cell; 0: it starts where its node is */
+    int64_t start;  /* the revision that it has asked for last */
+    /* It knows all before this cell. With revision 0, it starts where its node is. */
+    struct ledger_cell next;
 };
 
 struct run_stream {
@@ -190,6 +190,14 @@ struct run_stream {
     struct caller caller;
     int64_t ids; /* the last one given to a watcher */
     struct run_watcher watchers[STREAM_WATCHERS];
+    struct {                /* Only an unmanaged run uses these. */
+        uint64_t heard_us;  /* The stream was last opened, got events or was owed none then. */
+        int64_t heard_id;   /* This is `ids` as of the last event. */
+        uint64_t resumes;   /* See struct run_coverage. */
+        bool compacted;     /* A compaction has hidden events. */
+        bool last_try;      /* The stream was opened in PHASE_DRAIN, and has not advanced since. */
+        bool done, current; /* The run waits no longer; the stream had caught up by then. */
+    } follow;
 };
 
 /* Its times are those of the fastest clock. */
@@ -213,6 +221,8 @@ struct run_holder {
     int64_t mods[HOLDER_KEYS]; /* of its keys, as last seen */
     uint8_t tag;               /* of the open call; 0: none */
     struct run_key key;        /* that the call attaches */
+    uint64_t put;              /* the number of the value that the call attaches */
+    uint64_t rest_us;          /* in an unmanaged run, it makes no call before this time */
     uint64_t sent_us;          /* by the fastest clock */
     uint64_t sent_well_us;     /* run_well_us at that moment */
     bool overdue;              /* the call began when all leases had to be gone */
@@ -262,7 +272,7 @@ struct run {
     uint32_t told;    /* the newest one that an operator was told of */
     uint64_t changes; /* the last id given to one */
 
-    struct ledger ledger;
+    struct run_ledger ledger;
     struct run_stream streams[SCENARIO_STREAMS_MAX];
     struct run_holder holders[SCENARIO_HOLDERS_MAX];
     struct run_outages outages;
@@ -363,6 +373,8 @@ uint32_t run_nearest_node(const struct run *r, const struct run_client *c);
 
 /* run_call.c */
 struct bytes run_key_text(char text[KEY_SIZE], struct run_key key);
+/* Returns the key as the store sees it. The history and all messages leave the prefix out. */
+struct bytes run_stored_key(const struct run *r, char text[STORED_KEY_SIZE], struct run_key key);
 uint32_t run_key_number(struct run *r, struct run_key key); /* in the history */
 struct run_key run_pair_of(struct run_key key);
 struct bytes run_value_text(const struct run *r, struct buf *out, struct run_key key,
@@ -391,6 +403,7 @@ void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes v
 /* run_watch.c */
 void run_stream_turn(struct run *r, struct run_stream *s);
 bool run_streams_done(struct run *r, bool late); /* PHASE_DRAIN; if late, "no" fails the run */
+void run_streams_cover(const struct run *r, struct run_coverage *coverage);
 
 /* run_lease.c */
 void run_holder_turn(struct run *r, struct run_holder *h);
@@ -413,12 +426,18 @@ void run_user_judge(struct run *r, struct rights_window window, const struct rig
 
 /* run_ledger.c. What cannot be true fails the run, which then names the witness `who`. */
 void run_ledger_begin(struct run *r);
-uint64_t run_ledger_row(const struct run *r, int64_t revision); /* its first cell */
-bool run_ledger_has(struct run *r, int64_t revision, const char *who);
-uint64_t run_ledger_find(struct run *r, const struct Api__KeyValue *kv, const char *who);
-uint8_t run_ledger_deeds(const struct run *r, uint64_t cell); /* that are still possible */
-void run_ledger_say(struct run *r, uint64_t cell, uint8_t deeds, const char *who);
-void run_ledger_put(struct run *r, uint64_t cell, const struct Api__KeyValue *kv, const char *who);
-void run_ledger_wrote(struct run *r, struct run_key key, int64_t revision, enum deed deed);
+uint32_t run_ledger_key(const struct run *r, struct run_key key);
+bool run_ledger_has(struct run *r, int64_t revision, const char *who); /* false once it is red */
+struct ledger_cell run_ledger_find(struct run *r, const struct Api__KeyValue *kv, const char *who);
+/* The key is `kv` after this revision, or absent if that is NULL. */
+void run_ledger_show(struct run *r, struct ledger_cell at, const struct Api__KeyValue *kv,
+                     struct ledger_witness who);
+void run_ledger_show_delete(struct run *r, struct ledger_cell at, struct ledger_witness who);
+/* A client's operation is sent, is answered, or has certainly changed nothing. These three do
+ * nothing in a run without a ledger. */
+void run_ledger_send(struct run *r, const struct run_client *c);
+void run_ledger_answer(struct run *r, const struct run_client *c, const struct told *told,
+                       bool changed);
+void run_ledger_refuse(struct run *r, const struct run_op *op);
 
 #endif

@@ -7,6 +7,9 @@
  *
  * A call without an answer may take effect at any later time. So a holder uses an id again only if
  * it knows the outcome of each grant and revoke, and it puts a key only if that is as last seen.
+ *
+ * An unmanaged store has unknown clocks, and leases of others. There, a holder only grants a lease,
+ * attaches its keys and revokes it, so that the ledger can check that the keys go together.
  */
 #include <inttypes.h>
 
@@ -14,6 +17,7 @@
 #include "kv/state/request.h"
 #include "lab/run/run_internal.h"
 #include "lab/support/api_make.h"
+#include "lab/support/ask.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -23,6 +27,7 @@ enum {
     BEAT_US = 200000,   /* holders often call together, at one node, so renewals share a command */
     ROUNDING_US = 1000, /* of the nodes' clocks */
     EXPIRY_ELECTIONS = 15, /* election timeouts that grace, deference and the expiry may take */
+    REST_OPERATIONS = 50, /* an unmanaged holder rests while the clients start this many */
 };
 
 /* A clock that no node's outruns: it has the highest rate, and makes the jumps of all. */
@@ -148,20 +153,42 @@ static void take_remains(struct run *r, struct run_holder *h, size_t count)
 
 /* Answers. */
 
-static void take_attach(struct run *r, struct run_holder *h, const Api__TxnResponse *response)
+static void take_attach(struct run *r, struct run_holder *h, const ProtobufCMessage *response)
 {
-    int64_t revision = response->header->revision;
+    const struct ledger_witness who = {"the answer to a lease holder", "K4"};
     uint32_t k = h->key.number % HOLDER_KEYS;
-    if (response->succeeded) {
-        h->mods[k] = revision;
-        h->lease.attached[k] = revision;
-        run_ledger_wrote(r, h->key, revision, DEED_PUT);
+    struct told told;
+    told_of(response, &told);
+    const struct ledger_cell at = {told.revision, run_ledger_key(r, h->key)};
+    if (!run_ledger_has(r, at.revision, who.name)) {
         return;
     }
-    const Api__RangeResponse *found = response->responses[0]->response_range;
-    h->mods[k] = found->n_kvs == 0 ? 0 : found->kvs[0]->mod_revision;
-    if (found->n_kvs == 0) {
-        run_holder_misses(r, h->key, revision);
+    h->mods[k] = told.succeeded ? at.revision : told.keys[0].mod;
+    if (told.succeeded) {
+        h->lease.attached[k] = at.revision;
+        ledger_acknowledge(r->ledger.checker, at, h->put, who);
+        return;
+    }
+    if (!told.keys[0].there) {
+        run_holder_misses(r, h->key, at.revision);
+    }
+    if (r->world->unmanaged) { /* A script may evict a node's session, which is K2's exception. */
+        ledger_refuse_put(r->ledger.checker, h->put);
+    }
+    run_ledger_show(r, at, told.keys[0].kv, who);
+}
+
+static void take_revoke(struct run *r, struct run_holder *h,
+                        const Api__LeaseRevokeResponse *response)
+{
+    const struct ledger_witness who = {"the answer to a revoke", "K6"};
+    int64_t revision = response->header == NULL ? 0 : response->header->revision;
+    for (uint32_t k = 0; k < HOLDER_KEYS; k++) {
+        const struct run_key key = {KEY_LEASED, h->number * HOLDER_KEYS + k};
+        if (h->lease.attached[k] != 0 && run_ledger_has(r, revision, who.name)) {
+            run_ledger_show(r, (struct ledger_cell){revision, run_ledger_key(r, key)}, NULL, who);
+            h->mods[k] = 0;
+        }
     }
 }
 
@@ -227,8 +254,38 @@ static void judge_renewal(struct run *r, const struct run_holder *h, int err)
     }
 }
 
+/* Every second holder rests with its keys attached, so that its lease expires. */
+static void take_unmanaged(struct run *r, struct run_holder *h, const struct run_answer *answer)
+{
+    const void *response = answer->response;
+    uint64_t rest_us = 0;
+    if (answer->err == OK && h->tag == TAG_LEASE_GRANT) {
+        h->lease.id = ((const Api__LeaseGrantResponse *) response)->id;
+    } else if (answer->err == OK && h->tag == TAG_TXN) {
+        take_attach(r, h, response);
+        bool expires = h->number % 2 == 1 && h->lease.attached[HOLDER_KEYS - 1] != 0;
+        rest_us = expires ? (TTL_MAX + 1) * SECOND_US : 0;
+    } else {
+        if (answer->err == OK) {
+            take_revoke(r, h, response);
+        }
+        h->lease = (struct run_lease){0};
+    }
+    if (h->lease.id == 0) {
+        rest_us = (uint64_t) REST_OPERATIONS * SECOND_US / r->scenario->rate;
+    }
+    h->tag = 0;
+    h->wake_us = run_now(r);
+    h->rest_us = h->wake_us + rest_us;
+    run_wake(r, h->wake_us);
+}
+
 void run_holder_answered(struct run *r, struct run_holder *h, const struct run_answer *answer)
 {
+    if (r->world->unmanaged) {
+        take_unmanaged(r, h, answer);
+        return;
+    }
     judge_renewal(r, h, answer->err);
     if (answer->err == OK) {
         take_response(r, h, answer->response);
@@ -281,13 +338,15 @@ static void call(struct run *r, struct run_holder *h, uint8_t tag, const void *r
                                                      .timeout_us = r->scenario->timeout_us});
 }
 
-static void attach(struct run *r, struct run_holder *h)
+static void attach(struct run *r, struct run_holder *h, uint32_t k)
 {
-    char text[KEY_SIZE];
-    uint32_t k = (uint32_t) rng_below(&h->rng, HOLDER_KEYS);
+    char text[STORED_KEY_SIZE];
     h->key = (struct run_key){KEY_LEASED, h->number * HOLDER_KEYS + k};
-    struct bytes key = run_key_text(text, h->key);
-    struct bytes value = run_value_text(r, &r->values[0], h->key, ++r->value_number);
+    h->put = ++r->value_number;
+    struct bytes key = run_stored_key(r, text, h->key);
+    struct bytes value = run_value_text(r, &r->values[0], h->key, h->put);
+    const struct ledger_request put = {.key = run_ledger_key(r, h->key), .lease = h->lease.id};
+    ledger_send_put(r->ledger.checker, h->put, &put);
     call(r, h, TAG_TXN,
          API_TXN(API_IF(API_COMPARE(key, MOD, EQUAL, h->mods[k])),
                  API_THEN(API_OP(API_PUT(key, value, .lease = h->lease.id))),
@@ -304,7 +363,7 @@ static void act(struct run *r, struct run_holder *h)
              API_NEW(LeaseGrantRequest, lease_grant_request, .id = l->id,
                      .ttl = (int64_t) rng_between(&h->rng, 1, TTL_MAX)));
     } else if (percent < 30) {
-        attach(r, h);
+        attach(r, h, (uint32_t) rng_below(&h->rng, HOLDER_KEYS));
     } else if (percent < 45 || l->abandoned) {
         l->abandoned = l->abandoned || percent < 34;
         call(r, h, TAG_LEASE_TTL,
@@ -320,12 +379,31 @@ static void act(struct run *r, struct run_holder *h)
     }
 }
 
+static void act_unmanaged(struct run *r, struct run_holder *h)
+{
+    const struct run_lease *l = &h->lease;
+    h->done = r->stopping && l->id == 0;
+    if (h->done) {
+        h->wake_us = UINT64_MAX;
+    } else if (!r->stopping && run_now(r) < h->rest_us) {
+        h->wake_us = u64_min(h->rest_us, run_now(r) + SECOND_US / 20);
+    } else if (l->id == 0) {
+        call(r, h, TAG_LEASE_GRANT, API_GRANT(0, TTL_MAX));
+    } else if (r->stopping || l->attached[HOLDER_KEYS - 1] != 0) {
+        call(r, h, TAG_LEASE_REVOKE, API_REVOKE(l->id));
+    } else {
+        attach(r, h, l->attached[0] == 0 ? 0 : 1);
+    }
+}
+
 void run_holder_turn(struct run *r, struct run_holder *h)
 {
     h->overdue = r->phase == PHASE_DRAIN && run_now(r) > r->well_us + run_leases_bound_us(r);
     if (h->tag != 0) {
         r->world->ops->cancel(r->world, RUN_HOLDERS_FIRST + h->number);
         run_holder_answered(r, h, &(struct run_answer){.err = ERR_TIMEOUT});
+    } else if (r->world->unmanaged) {
+        act_unmanaged(r, h);
     } else if (!r->stopping) {
         act(r, h);
     } else if (r->phase != PHASE_DRAIN || h->done) {

@@ -1,36 +1,35 @@
 /*
- * run_ledger.c - what each revision has done to each key, as far as anybody has said.
+ * run_ledger.c - enters a run's requests, answers and chosen log into its ledger (check/ledger.h).
  *
- * The ledger has a cell for each revision and key. Witnesses narrow it down: the chosen log,
- * acknowledged writes, and watchers, by their events and by their silence. K5 holds if they never
- * contradict each other. The log speaks first and leaves nothing open, but only the simulator
- * shows it.
- *
- * Cells are numbered by revision, and within one in the order in which the clients' requests
- * change keys. So a watcher gets its events in the order of their cells.
+ * The log speaks first and leaves nothing open, but only the simulator shows it. Keys are numbered
+ * in the order in which the clients' requests change them, so a watcher gets the events of one
+ * revision in the order of their keys.
  */
 #include <inttypes.h>
-#include <stdlib.h>
-#include <string.h>
+#include <stdio.h>
 
 #include "base/assert.h"
 #include "base/hash/hash.h"
 #include "lab/run/run_internal.h"
+#include "lab/support/ask.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-struct ledger_cell {
-    uint32_t record;  /* hash of what a put has left; 0: not said */
-    uint8_t excluded; /* enum deed */
-};
+static void on_violation(void *ctx, const char *property, const char *text)
+{
+    run_fail(ctx, property, "%s", text);
+}
 
 void run_ledger_begin(struct run *r)
 {
-    struct ledger *l = &r->ledger;
+    static const enum ledger_key_kind kinds[KEY_SPACES] = {
+        [KEY_LEASED] = LEDGER_LEASED, [KEY_USER] = LEDGER_UNTRACKED};
+    struct run_ledger *l = &r->ledger;
     l->revision = 1;
     if (!scenario_coordinates(r->scenario)) {
         return; /* nobody consults the ledger, and it has no room for a large key space */
     }
+    l->checker = ledger_new(r->world->unmanaged ? r->world->origin : 1, r, on_violation);
     for (uint8_t space = 0; space < KEY_SPACES; space++) {
         l->first[space] = l->width;
         for (uint32_t i = 0; i < run_keys_of(r, space); i++) {
@@ -38,109 +37,177 @@ void run_ledger_begin(struct run *r)
             struct ledger_key *k = &l->keys[l->width++];
             k->key = (struct run_key){space, i};
             k->name = run_key_text(k->text, k->key);
+            ledger_add_key(l->checker, k->text, kinds[space]);
         }
     }
 }
 
-uint64_t run_ledger_row(const struct run *r, int64_t revision)
+uint32_t run_ledger_key(const struct run *r, struct run_key key)
 {
-    return (uint64_t) revision * r->ledger.width;
+    return r->ledger.first[key.space] + key.number;
 }
 
 bool run_ledger_has(struct run *r, int64_t revision, const char *who)
 {
     /* A call makes one revision at most; a grant makes it when the lease ends. */
-    int64_t last =
-        r->world->shows_log ? r->ledger.revision : (int64_t) r->result->counts[COUNT_CALLS] + 1;
+    int64_t last = r->world->unmanaged   ? LEDGER_REVISION_MAX
+                   : r->world->shows_log ? r->ledger.revision
+                                         : (int64_t) r->result->counts[COUNT_CALLS] + 1;
     if (revision < 1 || revision > last) {
         run_fail(r, "K5", "%s shows revision %" PRId64 ", which does not exist", who, revision);
     }
-    return !run_over(r);
+    return !r->result->red;
 }
 
-uint64_t run_ledger_find(struct run *r, const Api__KeyValue *kv, const char *who)
+struct ledger_cell run_ledger_find(struct run *r, const Api__KeyValue *kv, const char *who)
 {
-    for (uint32_t i = 0; i < r->ledger.width && kv != NULL; i++) {
-        if (bytes_equal(r->ledger.keys[i].name, PB_BYTES(kv->key))) {
-            bool exists = run_ledger_has(r, kv->mod_revision, who);
-            return exists ? run_ledger_row(r, kv->mod_revision) + i : 0;
+    struct bytes prefix = bytes_str(r->world->prefix == NULL ? "" : r->world->prefix);
+    if (kv != NULL && kv->key.len > prefix.size &&
+        bytes_equal(bytes_of(kv->key.data, prefix.size), prefix)) {
+        struct bytes name = bytes_of(kv->key.data + prefix.size, kv->key.len - prefix.size);
+        for (uint32_t i = 0; i < r->ledger.width; i++) {
+            if (bytes_equal(r->ledger.keys[i].name, name)) {
+                bool exists = run_ledger_has(r, kv->mod_revision, who);
+                return (struct ledger_cell){exists ? kv->mod_revision : 0, i};
+            }
         }
     }
     run_fail(r, "K5", "%s shows a key that nobody wrote", who);
-    return 0;
+    return (struct ledger_cell){0};
 }
 
-uint8_t run_ledger_deeds(const struct run *r, uint64_t cell)
-{
-    return cell < r->ledger.cells_count ? DEED_ANY ^ r->ledger.cells[cell].excluded : DEED_ANY;
-}
+/* What the store shows. */
 
-static void contradict(struct run *r, uint64_t cell, const char *said, const char *who)
+/* A value begins with the number of its put, and a list ends with it. */
+static uint64_t put_of(struct bytes value)
 {
-    run_fail(r, "K5", "%s shows %s of key %s at revision %" PRIu64 ", unlike %s", who, said,
-             r->ledger.keys[cell % r->ledger.width].text, cell / r->ledger.width,
-             r->world->shows_log ? "the log" : "a writer or a watcher before");
-}
-
-void run_ledger_say(struct run *r, uint64_t cell, uint8_t deeds, const char *who)
-{
-    struct ledger *l = &r->ledger;
-    if (cell >= l->cells_count) {
-        uint64_t count = 2 * cell + 1;
-        l->cells = xrealloc(l->cells, count * sizeof *l->cells);
-        memset(l->cells + l->cells_count, 0, (count - l->cells_count) * sizeof *l->cells);
-        l->cells_count = count;
+    uint64_t put = 0;
+    for (size_t i = 0; i < value.size && value.data[i] != ':'; i++) {
+        put = value.data[i] == ',' ? 0 : put * 10 + (uint64_t) (value.data[i] - '0');
     }
-    l->cells[cell].excluded |= DEED_ANY ^ deeds;
-    if (l->cells[cell].excluded == DEED_ANY) {
-        const char *change = deeds == DEED_PUT ? "a put" : "a delete";
-        contradict(r, cell, (deeds & DEED_NOTHING) != 0 ? "no change" : change, who);
-    } else if (deeds == DEED_DELETE && l->keys[cell % l->width].key.space == KEY_LEASED) {
-        run_holder_misses(r, l->keys[cell % l->width].key, (int64_t) (cell / l->width));
-    }
+    return put;
 }
 
-void run_ledger_put(struct run *r, uint64_t cell, const Api__KeyValue *kv, const char *who)
+void run_ledger_show(struct run *r, struct ledger_cell at, const Api__KeyValue *kv,
+                     struct ledger_witness who)
 {
-    uint64_t hash = hash64_bytes((uint64_t) kv->lease, PB_BYTES(kv->value));
-    hash = hash64_mix(hash64_mix(hash, (uint64_t) kv->create_revision), (uint64_t) kv->version);
-    uint32_t record = (uint32_t) hash | 1;
-    run_ledger_say(r, cell, DEED_PUT, who);
-    if (r->ledger.cells[cell].record == 0) {
-        r->ledger.cells[cell].record = record;
-        run_saw(r, r->ledger.keys[cell % r->ledger.width].key, kv->mod_revision,
-                PB_BYTES(kv->value));
-    } else if (r->ledger.cells[cell].record != record) {
-        contradict(r, cell, "another record", who);
+    if (kv == NULL) {
+        (void) ledger_show(r->ledger.checker, at, NULL, who);
+        return;
+    }
+    const struct ledger_record record = {.put = put_of(PB_BYTES(kv->value)),
+                                         .value_hash = hash64_bytes(0, PB_BYTES(kv->value)),
+                                         .mod = kv->mod_revision,
+                                         .create = kv->create_revision,
+                                         .version = kv->version,
+                                         .lease = kv->lease};
+    if (ledger_show(r->ledger.checker, at, &record, who)) {
+        run_saw(r, r->ledger.keys[at.key].key, kv->mod_revision, PB_BYTES(kv->value));
     }
 }
 
-void run_ledger_wrote(struct run *r, struct run_key key, int64_t revision, enum deed deed)
+void run_ledger_show_delete(struct run *r, struct ledger_cell at, struct ledger_witness who)
 {
-    if (scenario_coordinates(r->scenario) && run_ledger_has(r, revision, "an answer")) {
-        uint64_t cell = run_ledger_row(r, revision) + r->ledger.first[key.space] + key.number;
-        run_ledger_say(r, cell, (uint8_t) deed, "an answer");
+    ledger_show_delete(r->ledger.checker, at, who);
+    if (r->ledger.keys[at.key].key.space == KEY_LEASED) {
+        run_holder_misses(r, r->ledger.keys[at.key].key, at.revision);
     }
 }
+
+/* The clients' operations. */
+
+void run_ledger_send(struct run *r, const struct run_client *c)
+{
+    const struct run_op *op = &c->op;
+    struct ledger *l = r->ledger.checker;
+    if (l == NULL || op->number == NEVER_RECORDED || !run_op_writes(op)) {
+        return;
+    }
+    struct ledger_request request = {.key = run_ledger_key(r, op->key),
+                                     .conditional = op->kind == SCENARIO_OP_CAS,
+                                     .expected = op->expected};
+    if (op->kind == SCENARIO_OP_APPEND) {
+        const char *list = c->list_text[op->key.number];
+        request.conditional = true;
+        request.expected = list == NULL ? 0 : put_of(bytes_str(list));
+    } else if (op->kind == SCENARIO_OP_TXN) {
+        request.partner = op->value + 1;
+        ledger_send_put(l, request.partner,
+                        &(struct ledger_request){.key = run_ledger_key(r, run_pair_of(op->key)),
+                                                 .partner = op->value});
+    }
+    if (op->kind != SCENARIO_OP_DEL) {
+        ledger_send_put(l, op->value, &request);
+    } else if (op->attempts == 1) {
+        ledger_send_delete(l, request.key);
+    }
+}
+
+void run_ledger_answer(struct run *r, const struct run_client *c, const struct told *told,
+                       bool changed)
+{
+    const struct run_op *op = &c->op;
+    struct ledger *l = r->ledger.checker;
+    char name[32];
+    if (l == NULL || op->kind == SCENARIO_OP_COMPACT) {
+        return;
+    }
+    (void) snprintf(name, sizeof name, "an answer of node %u", c->node);
+    if (!run_ledger_has(r, told->revision, name)) {
+        return;
+    }
+    const struct ledger_witness who = {name, "K4"};
+    const struct ledger_cell at = {told->revision, run_ledger_key(r, op->key)};
+    for (uint32_t i = 0; i < told->reads; i++) { /* A transaction reads before it writes. */
+        const Api__KeyValue *kv = told->keys[i].kv;
+        uint32_t key = i == 0 ? at.key : run_ledger_key(r, run_pair_of(op->key));
+        if (kv != NULL && run_ledger_find(r, kv, name).key != key) {
+            run_fail(r, who.property, "%s shows another key than %s", name,
+                     r->ledger.keys[key].text);
+        }
+        run_ledger_show(r, (struct ledger_cell){at.revision - changed, key}, kv, who);
+    }
+    if (changed) {
+        ledger_acknowledge(l, at, op->value, who);
+    } else if (op->kind == SCENARIO_OP_DEL) {
+        run_ledger_show(r, at, NULL, who);
+    } else if (run_op_writes(op)) {
+        const struct ledger_record found = {.put = put_of(told->keys[0].value)};
+        ledger_compare_failed(l, op->value, told->keys[0].there ? &found : NULL, who);
+    }
+}
+
+void run_ledger_refuse(struct run *r, const struct run_op *op)
+{
+    if (r->ledger.checker != NULL && op->kind == SCENARIO_OP_DEL) {
+        ledger_refuse_delete(r->ledger.checker, run_ledger_key(r, op->key));
+    } else if (r->ledger.checker != NULL && run_op_writes(op)) {
+        ledger_refuse_put(r->ledger.checker, op->value);
+    }
+}
+
+/* The chosen log. */
 
 void run_log_revision(struct run *r, uint64_t index, const Api__RangeResponse *all)
 {
-    struct ledger *l = &r->ledger;
+    const struct ledger_witness who = {"the log", "K5"};
+    struct run_ledger *l = &r->ledger;
     const Api__KeyValue *kvs[LEDGER_KEYS_MAX] = {NULL};
     l->revision++;
     if (r->scenario->users > 0) {
         rights_keys(&r->rights, index, l->revision, all);
     }
     for (size_t i = 0; i < all->n_kvs; i++) {
-        kvs[run_ledger_find(r, all->kvs[i], "the log") % l->width] = all->kvs[i];
+        kvs[run_ledger_find(r, all->kvs[i], who.name).key] = all->kvs[i];
     }
     for (uint32_t i = 0; i < l->width; i++) {
-        uint64_t cell = run_ledger_row(r, l->revision) + i;
+        const struct ledger_cell at = {l->revision, i};
         if (kvs[i] != NULL && kvs[i]->mod_revision == l->revision) {
-            run_ledger_put(r, cell, kvs[i], "the log");
+            run_ledger_show(r, at, kvs[i], who);
+        } else if (kvs[i] == NULL && l->keys[i].there) {
+            run_ledger_show_delete(r, at, who);
         } else {
-            bool deleted = kvs[i] == NULL && l->keys[i].there;
-            run_ledger_say(r, cell, deleted ? DEED_DELETE : DEED_NOTHING, "the log");
+            ledger_exclude(l->checker, DEED_PUT | DEED_DELETE, at, at.revision + 1, who);
         }
         l->keys[i].there = kvs[i] != NULL;
     }

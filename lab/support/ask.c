@@ -62,7 +62,8 @@ static void tell_range(const Api__RangeResponse *range, struct told *told)
 {
     if (told->reads < 2 && range->n_kvs > 0) {
         const Api__KeyValue *kv = range->kvs[0];
-        told->keys[told->reads] = (struct told_key){true, PB_BYTES(kv->value), kv->mod_revision};
+        told->keys[told->reads] =
+            (struct told_key){true, PB_BYTES(kv->value), kv->mod_revision, kv};
     }
     told->reads++;
 }

@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 
+struct Api__KeyValue;
 struct ProtobufCMessage;
 
 /* Each appends a request to `out`, which has no limit. */
@@ -43,6 +44,7 @@ struct told_key {
     bool there;
     struct bytes value;
     int64_t mod;
+    const struct Api__KeyValue *kv; /* NULL if the key is absent */
 };
 
 struct told {

@@ -58,7 +58,13 @@ static void on_range(void *ctx, const struct client_result *result)
 
 static void on_delete(void *ctx, const struct client_result *result)
 {
-    (void) take(ctx, result, &api__delete_range_response__descriptor);
+    struct target_endpoint *e = ctx;
+    const Api__DeleteRangeResponse *deleted =
+        take(e, result, &api__delete_range_response__descriptor);
+    int64_t revision = deleted == NULL || deleted->header == NULL ? 0 : deleted->header->revision;
+    if (e->target->origin == 0 && revision > 0 && revision < LEDGER_REVISION_MAX) {
+        e->target->origin = revision;
+    }
 }
 
 /* etcd holds the size of its file against the quota, while Synod reports its own percentage. */

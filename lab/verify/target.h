@@ -45,6 +45,7 @@ struct target {
     struct client *client;
     struct arena arena;
     struct target_endpoint endpoints[SCENARIO_NODES_MAX];
+    int64_t origin;                 /* The prefix was empty at this revision. */
     char product[TARGET_TEXT_SIZE]; /* The name and version, or "" if Status was never answered. */
 };
 

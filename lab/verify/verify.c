@@ -3,24 +3,38 @@
  */
 #include "lab/verify/verify.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <uv.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "lab/check/lincheck.h"
 #include "lab/check/loss.h"
 #include "lab/real/real_call.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
 
 enum {
     SECOND_US = 1000000,
     CLIENTS_MIN = 12,
     CLIENTS_PER_ENDPOINT = 4,
     REGISTERS = 32,
+    HOLDERS = 2,
     OPERATIONS_MAX = 1000000, /* The history is kept in memory. */
     WRITE_OVERHEAD = 100, /* A stored revision takes about this many bytes beyond its request. */
     AMPLIFICATION = 4,    /* A store's files may grow this much faster than its data. */
     CHECK_LIMIT_US = 120 * SECOND_US,
+};
+
+STATIC_ASSERT(SCENARIO_NODES_MAX < SCENARIO_STREAMS_MAX, "each node has a stream, and one roams");
+
+struct stream {
+    struct run *run;
+    uint32_t number;
+    uint32_t endpoint;
+    uint64_t call;
 };
 
 struct verify {
@@ -30,6 +44,7 @@ struct verify {
     struct verify_result result;
     struct real_calls *calls;
     struct run *run;
+    bool finished; /* The run has come to its end. */
     uint64_t start_us;
     uint64_t wake_us;
     uint64_t give_up_us;  /* The current wait ends then. */
@@ -41,6 +56,8 @@ struct verify {
         uint32_t endpoint;
         bool writes;
     } open[SCENARIO_CLIENTS_MAX];
+    struct stream streams[SCENARIO_STREAMS_MAX];
+    uint64_t watches; /* This many watches were requested. */
     struct verify_sample sample;
     char error[2 * TARGET_TEXT_SIZE]; /* This describes the last call that failed. */
 };
@@ -77,9 +94,20 @@ static void wake(struct world *w, uint64_t at_us)
     v->wake_us = u64_min(v->wake_us, at_us);
 }
 
+/* Lease holders call any endpoint, and the samples leave them out. */
+static bool is_holder(uint32_t client)
+{
+    return client >= RUN_HOLDERS_FIRST;
+}
+
 static void call(struct world *w, const struct run_call *asked)
 {
     struct verify *v = (struct verify *) w;
+    v->spent += asked->writes ? asked->request.size + WRITE_OVERHEAD : 0;
+    if (is_holder(asked->client)) {
+        real_calls_begin(v->calls, asked);
+        return;
+    }
     struct run_call routed = *asked;
     uint32_t endpoint =
         v->result.stop_reason != NULL ? v->last_reader : asked->client % v->target->options->count;
@@ -87,7 +115,6 @@ static void call(struct world *w, const struct run_call *asked)
     v->open[asked->client].start_us = now_of(w);
     v->open[asked->client].endpoint = endpoint;
     v->open[asked->client].writes = asked->writes;
-    v->spent += asked->writes ? asked->request.size + WRITE_OVERHEAD : 0;
     real_calls_begin(v->calls, &routed);
 }
 
@@ -110,7 +137,9 @@ static void cancel(struct world *w, uint32_t client)
 {
     struct verify *v = (struct verify *) w;
     real_calls_cancel(v->calls, client);
-    count_failure(v, client, "no answer");
+    if (!is_holder(client)) {
+        count_failure(v, client, "no answer");
+    }
 }
 
 static void on_answer(void *ctx, uint32_t client, const struct run_answer *answer)
@@ -118,7 +147,12 @@ static void on_answer(void *ctx, uint32_t client, const struct run_answer *answe
     struct verify *v = ctx;
     struct verify_sample *s = &v->sample;
     struct run_answer taken = *answer;
+    if (is_holder(client)) {
+        run_answered(v->run, client, answer);
+        return;
+    }
     if (answer->err == OK) {
+        v->result.silent &= ~(1U << v->open[client].endpoint);
         s->writes += v->open[client].writes;
         s->reads += !v->open[client].writes;
         s->answered[v->open[client].endpoint]++;
@@ -130,7 +164,59 @@ static void on_answer(void *ctx, uint32_t client, const struct run_answer *answe
     run_answered(v->run, client, &taken);
 }
 
-static const struct world_ops ops = {.now = now_of, .wake = wake, .call = call, .cancel = cancel};
+static void on_watched(void *ctx, const struct client_result *result)
+{
+    const struct stream *s = ctx;
+    real_calls_watched(s->run, s->number, result);
+}
+
+static void on_watch_ended(void *ctx, const struct client_result *result)
+{
+    const struct stream *s = ctx;
+    (void) result;
+    run_stream_ended(s->run, s->number);
+}
+
+/* A stream uses the connection of its endpoint's first client, whose calls keep the login fresh. */
+static void watch(struct world *w, uint32_t stream, uint32_t node, struct caller caller)
+{
+    struct verify *v = (struct verify *) w;
+    struct stream *s = &v->streams[stream];
+    (void) caller;
+    client_cancel(real_calls_client(v->calls, s->endpoint), s->call);
+    *s = (struct stream) {.run = v->run, .number = stream, .endpoint = node - 1};
+}
+
+/* etcd's gRPC proxy merges watches of equal ranges, so each range gets an end of its own. */
+static void create_watcher(struct world *w, uint32_t stream, const Api__WatchRequest *asked)
+{
+    struct verify *v = (struct verify *) w;
+    struct stream *s = &v->streams[stream];
+    char end[RUN_PREFIX_MAX + 32];
+    (void) snprintf(end, sizeof end, "%s~%" PRIu64, w->prefix, ++v->watches);
+    Api__WatchRequest whole = *asked;
+    Api__WatchCreateRequest create = *asked->create_request;
+    create.key = PB_DATA(bytes_str(w->prefix));
+    create.range_end = PB_DATA(bytes_str(end));
+    create.watch_id = 0;
+    whole.create_request = &create;
+    const struct client_request request = {.path = CLIENT_WATCH,
+                                           .message = pb_blob(&whole.base),
+                                           .timeout_ms = v->target->options->timeout_us / 1000,
+                                           .endpoint = (int32_t) s->endpoint,
+                                           .on_message = on_watched,
+                                           .on_done = on_watch_ended,
+                                           .ctx = s};
+    s->call = client_call(real_calls_client(v->calls, s->endpoint), &request);
+    blob_unref(request.message);
+}
+
+static const struct world_ops ops = {.now = now_of,
+                                     .wake = wake,
+                                     .call = call,
+                                     .cancel = cancel,
+                                     .watch = watch,
+                                     .send = create_watcher};
 
 /* ---- The run ---- */
 
@@ -149,6 +235,8 @@ static void make_scenario(const struct verify *v, struct scenario *s)
     s->length_us = 2 * VERIFY_DURATION_MAX_US; /* The load ends through `steer`. */
     s->clients = (uint32_t) u64_max(CLIENTS_MIN, (uint64_t) CLIENTS_PER_ENDPOINT * s->nodes);
     s->keys = REGISTERS;
+    s->streams = s->nodes + 1;
+    s->holders = HOLDERS;
     s->rate = v->options->rate;
     s->reads_local = v->options->serializable;
     s->timeout_us = v->target->options->timeout_us;
@@ -215,7 +303,8 @@ static void drive(struct verify *v)
             run_turn(v->run);
         }
     }
-    v->result.read_back = run_over(v->run);
+    v->finished = run_over(v->run);
+    v->result.coverage = run_conclude(v->run);
 }
 
 static void remove_keys(struct verify *v)
@@ -229,15 +318,46 @@ static void remove_keys(struct verify *v)
 
 /* ---- The verdict ---- */
 
-static uint64_t count_writes(const struct history *h)
+const char *verify_kind_name(enum verify_kind kind)
 {
-    uint64_t writes = 0;
-    for (uint32_t i = 0; i < history_count(h); i++) {
-        const struct history_op *op = history_get(h, i);
+    static const char *const names[VERIFY_KINDS] = {"put", "get", "compare-and-swap",
+                                                    "transaction with two writes"};
+    return names[kind];
+}
+
+static void count_operations(struct verify_result *r)
+{
+    for (uint32_t i = 0; i < history_count(r->history); i++) {
+        const struct history_op *op = history_get(r->history, i);
         bool changes = op->kind == HIST_TXN ? op->writes_count > 0 : op->kind != HIST_GET;
-        writes += changes && op->result == HIST_OK && op->ok;
+        enum verify_kind kind = !changes               ? VERIFY_GET
+                                : op->kind == HIST_PUT ? VERIFY_PUT
+                                : op->kind == HIST_TXN ? VERIFY_TXN
+                                                       : VERIFY_CAS;
+        r->writes += changes && op->result == HIST_OK && op->ok;
+        r->tried[kind] = true;
+        r->answered[kind] = r->answered[kind] || op->result == HIST_OK;
     }
-    return writes;
+}
+
+/* Says what a run without a wrong answer lacks for a verdict. Returns false if it lacks nothing. */
+static bool name_lack(const struct verify_result *r, char text[TARGET_TEXT_SIZE])
+{
+    if (!r->coverage.read_back || r->writes == 0) {
+        target_copy_text(
+            text, r->coverage.read_back
+                      ? "no write was acknowledged"
+                      : "the answers so far are linearizable, but the keys were not read back");
+        return true;
+    }
+    for (enum verify_kind kind = 0; kind < VERIFY_KINDS; kind++) {
+        if (r->tried[kind] && !r->answered[kind]) {
+            (void) snprintf(text, TARGET_TEXT_SIZE, "no %s was ever answered",
+                            verify_kind_name(kind));
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The run has checked the history only if it came to its end, and only within a few steps. */
@@ -247,7 +367,7 @@ static enum verify_verdict judge(struct verify *v)
     if (r->run.red) {
         return VERIFY_RED;
     }
-    if (!r->read_back || r->run.counts[COUNT_UNDECIDED] > 0) {
+    if (!v->finished || r->run.counts[COUNT_UNDECIDED] > 0) {
         const struct lincheck_options limit = {.give_up = gives_up, .ctx = v};
         struct lincheck_report report;
         v->interrupts = v->options->interrupts();
@@ -262,13 +382,11 @@ static enum verify_verdict judge(struct verify *v)
             return VERIFY_UNDECIDED;
         }
     }
-    if (r->read_back && r->writes > 0) {
+    char lack[TARGET_TEXT_SIZE];
+    if (!name_lack(r, lack)) {
         return VERIFY_GREEN;
     }
-    (void) snprintf(r->run.text, sizeof r->run.text, "%s%s%s",
-                    r->read_back
-                        ? "no write was acknowledged"
-                        : "the answers so far are linearizable, but the keys were not read back",
+    (void) snprintf(r->run.text, sizeof r->run.text, "%.200s%s%s", lack,
                     v->error[0] == '\0' ? "" : "; ", v->error);
     return VERIFY_UNDECIDED;
 }
@@ -284,11 +402,14 @@ int verify_execute(struct target *t, const struct verify_options *options,
     /* The run must never give up on the store, because it would call that a violation. */
     struct verify v = {.world = {.ops = &ops,
                                  .real = true,
+                                 .foreign = true,
                                  .unmanaged = true,
+                                 .origin = t->origin,
                                  .prefix = t->options->prefix,
                                  .slack_us = 365 * VERIFY_DURATION_MAX_US},
                        .target = t,
                        .options = options,
+                       .result.silent = (1U << t->options->count) - 1,
                        .start_us = uv_hrtime() / 1000};
     struct scenario scenario;
     make_scenario(&v, &scenario);
@@ -316,8 +437,8 @@ int verify_execute(struct target *t, const struct verify_options *options,
     real_calls_close(v.calls);
     run_free(v.run);
     remove_keys(&v);
-    v.result.writes = count_writes(v.result.history);
-    v.result.lost = v.result.read_back ? loss_lost(v.result.history) : 0;
+    count_operations(&v.result);
+    v.result.lost = v.result.coverage.read_back ? loss_lost(v.result.history) : 0;
     v.result.verdict = judge(&v);
     *ret_result = v.result;
 out:

@@ -37,6 +37,11 @@ struct verify_options {
 
 enum verify_verdict { VERIFY_GREEN, VERIFY_RED, VERIFY_UNDECIDED };
 
+/* The kinds of key calls. Deletes are not listed, because target_open has had one answered. */
+enum verify_kind { VERIFY_PUT, VERIFY_GET, VERIFY_CAS, VERIFY_TXN, VERIFY_KINDS };
+
+const char *verify_kind_name(enum verify_kind kind);
+
 struct verify_result {
     enum verify_verdict verdict;
     struct run_result run; /* Unless the verdict is green, its text says why. */
@@ -47,8 +52,10 @@ struct verify_result {
     uint64_t stop_us;
     uint64_t writes;  /* This many writes were acknowledged, not counting failed comparisons. */
     uint64_t lost;    /* This is a lower bound; see loss.h. */
-    bool read_back;   /* Every key was read at the end. */
     uint32_t cleared; /* This many endpoints have confirmed that the keys are removed. */
+    uint32_t silent;  /* These endpoints, a bit for each, have answered none of the operations. */
+    bool tried[VERIFY_KINDS], answered[VERIFY_KINDS];
+    struct run_coverage coverage;
 };
 
 /* Returns `wanted`, or less if the store could not safely take that many bytes. */

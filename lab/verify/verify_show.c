@@ -5,13 +5,14 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdarg.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "lab/page/plot.h"
-#include "lab/page/table.h"
 
-enum { LINES = 3, LINE_SIZE = 1024, POINTS_MAX = 600, MARKS_MAX = 40, NAME_SIZE = 96 };
+enum { LINES_MAX = 16, LINE_SIZE = 1024, POINTS_MAX = 600, MARKS_MAX = 40, NAME_SIZE = 96 };
 
 static const struct {
     const char *word, *tone;
@@ -19,42 +20,111 @@ static const struct {
                 [VERIFY_RED] = {"red", "bad"},
                 [VERIFY_UNDECIDED] = {"undecided", "warn"}};
 
-static void summarize(const struct verify_result *r, char lines[LINES][LINE_SIZE])
+struct summary {
+    char lines[LINES_MAX][LINE_SIZE]; /* The verdict comes last. */
+    uint32_t count;
+};
+
+__attribute__((format(printf, 2, 3))) static void say(struct summary *s, const char *format, ...)
 {
-    const uint64_t *counts = r->run.counts;
-    uint64_t answered = counts[COUNT_WRITES_OK] + counts[COUNT_READS_OK];
-    char writes[TABLE_NUMBER_MAX];
-    (void) snprintf(writes, sizeof writes, "%" PRIu64, r->writes);
-    (void) snprintf(lines[0], LINE_SIZE,
-                    "Operations: %" PRIu64 " answered, %" PRIu64 " failed, and %" PRIu64
-                    " with an unknown outcome, in %.1f s.",
-                    answered, counts[COUNT_FAILED], counts[COUNT_UNKNOWN],
-                    (double) r->stop_us / 1e6);
-    const char *lost = !r->read_back                ? "not checked, of"
-                       : r->verdict == VERIFY_GREEN ? "none of"
-                                                    : "the final reads show none, of";
-    if (r->lost > 0) {
-        (void) snprintf(lines[1], LINE_SIZE,
-                        "Lost writes: at least %" PRIu64 " of %s acknowledged.", r->lost, writes);
-    } else {
-        (void) snprintf(lines[1], LINE_SIZE, "Lost writes: %s %s acknowledged.", lost, writes);
+    va_list args;
+    ASSERT(s->count < LINES_MAX);
+    va_start(args, format);
+    (void) vsnprintf(s->lines[s->count++], LINE_SIZE, format, args);
+    va_end(args);
+}
+
+/* Adds a line that ends with a set of nodes, unless the set is empty. */
+static void say_nodes(struct summary *s, const char *text, const struct target *t, uint32_t nodes)
+{
+    char names[LINE_SIZE];
+    size_t size = 0;
+    for (uint32_t i = 0; i < t->options->count; i++) {
+        if ((nodes >> i & 1) != 0) {
+            size += (size_t) snprintf(names + size, sizeof names - size, "%s node %u (%.100s)",
+                                      size == 0 ? "" : ",", i + 1, client_endpoint(t->client, i));
+        }
     }
-    if (r->verdict == VERIFY_GREEN) {
-        (void) snprintf(lines[2], LINE_SIZE, "Linearizable: yes. No read was stale.");
-    } else if (r->verdict == VERIFY_RED) {
-        (void) snprintf(lines[2], LINE_SIZE, "Linearizable: NO. At %.3f s: %s",
-                        (double) run_shown_us(&r->run) / 1e6, r->run.text);
-    } else {
-        (void) snprintf(lines[2], LINE_SIZE, "No verdict: %s", r->run.text);
+    if (size > 0) {
+        say(s, "%s%s.", text, names);
     }
 }
 
-void verify_show_text(const struct verify_result *r, FILE *out)
+static void say_coverage(struct summary *s, const struct verify_result *r, const struct target *t)
 {
-    char lines[LINES][LINE_SIZE];
-    summarize(r, lines);
-    for (uint32_t i = 0; i < LINES; i++) {
-        (void) fprintf(out, "%s\n", lines[i]);
+    const struct run_coverage *c = &r->coverage;
+    uint64_t events = r->run.counts[COUNT_WATCHED];
+    if (events > 0) {
+        say(s,
+            "Watches: %" PRIu64 " events came in order and matched the answers; %" PRIu64
+            " %s resumed.",
+            events, c->resumes, c->resumes == 1 ? "watch" : "watches");
+    }
+    if (c->totals.leases > 0) {
+        say(s, "Leases: %" PRIu64 " ended, each with all its keys at once.", c->totals.leases);
+    } else {
+        say(s, "Not checked: leases, because no watch saw one end.");
+    }
+    say_nodes(s, "Not checked: watches, which were refused or silent at", t, c->unwatched);
+    say_nodes(s, "Not checked: the last events, which did not arrive from", t, c->behind);
+    say_nodes(s, "Not checked: events that a compaction had removed from", t, c->compacted);
+    for (enum verify_kind kind = 0; kind < VERIFY_KINDS; kind++) {
+        if (!r->answered[kind]) {
+            say(s, "Not checked: any %s, because %s.", verify_kind_name(kind),
+                r->tried[kind] ? "none was answered" : "the run was too short");
+        }
+    }
+}
+
+static void say_losses(struct summary *s, const struct verify_result *r)
+{
+    uint64_t unconfirmed = r->coverage.totals.unconfirmed;
+    if (r->lost > 0) {
+        say(s, "Lost writes: at least %" PRIu64 " of %" PRIu64 " acknowledged.", r->lost,
+            r->writes);
+    } else if (r->verdict != VERIFY_GREEN) {
+        say(s, "Lost writes: not %s, of %" PRIu64 " acknowledged.",
+            r->coverage.read_back ? "ruled out" : "checked", r->writes);
+    } else if (unconfirmed > 0) {
+        say(s,
+            "Lost writes: not checked for %" PRIu64 " of %" PRIu64
+            " acknowledged, which no watch or read showed. The others were found.",
+            unconfirmed, r->writes);
+    } else {
+        say(s, "Lost writes: none of %" PRIu64 " acknowledged.", r->writes);
+    }
+}
+
+static void summarize(struct summary *s, const struct verify_result *r, const struct target *t)
+{
+    const uint64_t *counts = r->run.counts;
+    s->count = 0;
+    say(s,
+        "Operations: %" PRIu64 " answered, %" PRIu64 " failed, and %" PRIu64
+        " with an unknown outcome, in %.1f s.",
+        counts[COUNT_WRITES_OK] + counts[COUNT_READS_OK], counts[COUNT_FAILED],
+        counts[COUNT_UNKNOWN], (double) r->stop_us / 1e6);
+    say_nodes(s, "Never answered:", t, r->silent);
+    if (r->verdict != VERIFY_RED) {
+        say_coverage(s, r, t);
+    }
+    say_losses(s, r);
+    if (r->verdict == VERIFY_GREEN) {
+        say(s, "Linearizable: yes. No read was stale.");
+    } else if (r->verdict == VERIFY_RED) {
+        say(s, "Linearizable: NO. At %.3f s: %s", (double) run_shown_us(&r->run) / 1e6,
+            r->run.text);
+    } else {
+        say(s, "No verdict: %s", r->run.text);
+    }
+}
+
+void verify_show_text(const struct verify_result *r, const struct target *t, FILE *out)
+{
+    struct summary summary;
+    summarize(&summary, r, t);
+    for (uint32_t i = 0; i < summary.count; i++) {
+        (void) fprintf(out, "%s\n", summary.lines[i]);
     }
 }
 
@@ -170,9 +240,9 @@ static void end_items(struct json *j)
 
 void verify_show_json(const struct verify_result *r, const struct target *t, struct json *j)
 {
-    char lines[LINES][LINE_SIZE];
+    struct summary summary;
     char lead[LINE_SIZE];
-    summarize(r, lines);
+    summarize(&summary, r, t);
     (void) snprintf(lead, sizeof lead, "Checked %s. Stopped: %s.",
                     t->product[0] == '\0' ? "a store with etcd's API" : t->product, r->stop_reason);
     json_text(j, "verdict", bytes_str(verdicts[r->verdict].word));
@@ -185,8 +255,8 @@ void verify_show_json(const struct verify_result *r, const struct target *t, str
     json_end_array(j);
     end_items(j);
     begin_items(j, "list");
-    for (uint32_t i = LINES; i > 0; i--) {
-        json_text(j, NULL, bytes_str(lines[i - 1]));
+    for (uint32_t i = summary.count; i > 0; i--) {
+        json_text(j, NULL, bytes_str(summary.lines[i - 1]));
     }
     end_items(j);
     if (r->samples_count > 0) {

@@ -7,8 +7,8 @@
 #include "base/text/json.h"
 #include "lab/verify/verify.h"
 
-/* Prints the verdict and the counts that it rests on. */
-void verify_show_text(const struct verify_result *r, FILE *out);
+/* Prints the verdict with what was checked and what was not. */
+void verify_show_text(const struct verify_result *r, const struct target *t, FILE *out);
 
 /* Adds the members of a page, as report.js describes them, to an open object. */
 void verify_show_json(const struct verify_result *r, const struct target *t, struct json *j);

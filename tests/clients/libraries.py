@@ -65,8 +65,8 @@ def etcd_3_4():
     return program
 
 
-def start_etcd(c):
-    etcd = etcd_program("etcd")
+def start_etcd(c, etcd=None):
+    etcd = etcd or etcd_program("etcd")
     peers = {n.name: f"http://{n.host}:{n.peer_port}" for n in c.nodes.values()}
     for n in c.nodes.values():
         with open(n.log_path, "ab") as log:

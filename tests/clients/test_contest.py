@@ -1,15 +1,17 @@
 """The harness breaks and judges real etcd, in `compare --real` and in `verify`."""
 
+import contextlib
 import json
 import re
 import shlex
+import subprocess
 from pathlib import Path
 
 import pytest
-from libraries import etcd_3_4, etcd_program, outside_ci, three_nodes
+from libraries import etcd_3_4, etcd_program, outside_ci, start_etcd, three_nodes
 
-from synod_cluster import OK, SYNOD, synod
-from synod_sim import GREEN, USAGE, expect, path, sim, write
+from synod_cluster import OK, SYNOD, Cluster, free_ports, synod, wait_for
+from synod_sim import GREEN, RED, USAGE, expect, path, sim, write
 from verifier import Verifier
 
 CLIENTS = "clients 12 keys 4 rate 50 timeout 500ms retry 50%"
@@ -64,6 +66,57 @@ def test_verify_as_a_user_across_a_crash():
             v.counts("failed")
             v.interrupt()
             v.ends(GREEN, "Checking etcd 3", "The keys are removed")
+
+
+@outside_ci
+def test_watch_after_compaction_finds_the_missing_delete_only_in_3_4(etcd):
+    result = sim(
+        "compare", "--real", "-e", "etcd", "--etcd", etcd, "--trials", 1, "--no-output", "watch-after-compaction"
+    )
+    if "etcd-3.4" in etcd:
+        expect(result, RED, out=r"K5 .* delete of key r\d at revision \d+")
+    else:
+        expect(result, GREEN)
+
+
+@contextlib.contextmanager
+def grpc_proxy(etcd, c):
+    endpoint = f"127.0.0.1:{free_ports(1)[0]}"
+    flags = ["--endpoints", ",".join(c.endpoints), "--listen-addr", endpoint, "--advertise-client-url", endpoint]
+    with subprocess.Popen([etcd, "grpc-proxy", "start", *flags], cwd=c.dir, stderr=subprocess.DEVNULL) as proxy:
+        try:
+            wait_for(lambda: synod("put", "other", "1", "--endpoints", endpoint).returncode == OK, "the proxy")
+            yield endpoint
+        finally:
+            proxy.kill()
+
+
+@outside_ci
+def test_verify_is_green_through_kills_pauses_compactions_and_the_grpc_proxy(etcd):
+    with Cluster() as c:
+        start_etcd(c, etcd)
+        with grpc_proxy(etcd, c) as proxy, Verifier(c, "--timeout", "1s", endpoints=[*c.endpoints, proxy]) as v:
+
+            def compact_at(node):
+                v.counts("writes", 40)
+                revision = int(node.metric("etcd_debugging_mvcc_current_revision"))
+                wait_for(lambda: synod("put", "other", "2", "--endpoints", node.endpoint).returncode == OK, "a leader")
+                assert synod("compact", str(revision), "--endpoints", node.endpoint).returncode == OK
+
+            v.counts("writes")
+            for number in c.ids:
+                node, other = c[number], c[number % 3 + 1]
+                command = node.process.args
+                node.pause()
+                compact_at(other)
+                node.resume()
+                v.counts("writes", 20)
+                node.kill()
+                compact_at(other)
+                node.spawn(command)
+                c.wait_ready()
+            v.interrupt()
+            v.ends(GREEN, "Watches: [1-9]", "Leases: [1-9]")
 
 
 def program(name, text):

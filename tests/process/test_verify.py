@@ -7,9 +7,8 @@ import pytest
 
 from synod_cluster import OK, Cluster, LocalCluster, free_ports, synod, wait_for
 from synod_sim import GREEN, RED, USAGE, expect, sim
-from verifier import Verifier, across_lost_disk
+from verifier import UNDECIDED, Verifier, across_lost_disk
 
-UNDECIDED = 3
 PATIENT = ("--timeout", "60s")
 
 

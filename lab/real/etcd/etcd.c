@@ -142,8 +142,8 @@ static const char *foreign_setting(const struct scenario *s, const struct scenar
     if (memcmp(s->priorities, plain->priorities, sizeof s->priorities) != 0) {
         return "priorities";
     }
-    if (scenario_coordinates(s)) {
-        return "watchers, lease holders and users";
+    if (s->holders > 0 || s->users > 0) {
+        return "lease holders and users";
     }
     return s->spare > 0 ? "spare nodes" : s->answers_us != 0 ? "expect answers" : NULL;
 }

@@ -9,11 +9,13 @@ from pathlib import Path
 from synod_cluster import PATIENCE, wait_for
 from synod_sim import SIM
 
+UNDECIDED = 3
+
 
 class Verifier:
-    def __init__(self, cluster, *flags):
+    def __init__(self, cluster, *flags, endpoints=None):
         self.folder = Path(cluster.dir)
-        command = [SIM, "verify", "--endpoints", ",".join(cluster.endpoints), *flags]
+        command = [SIM, "verify", "--endpoints", ",".join(endpoints or cluster.endpoints), *flags]
         with (self.folder / "verify.out").open("w") as out:
             self.process = subprocess.Popen(command, stdout=out, stderr=out, cwd=self.folder)
 
