@@ -7,6 +7,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text/parse.h"
+#include "lab/scenario/scenario_field.h"
 
 static const char *const NAMES[] = {"leader",    "follower1", "follower2", "follower3",
                                     "follower4", "follower5", "follower6"};
@@ -43,6 +45,20 @@ uint32_t role_by_name(struct bytes word)
         }
     }
     return bytes_equal(word, bytes_str("follower")) ? SCENARIO_NODE_FOLLOWER : 0;
+}
+
+bool target_by_name(struct bytes word, uint32_t *ret_node)
+{
+    uint64_t node = word_is(word, "all")  ? SCENARIO_NODE_ALL
+                    : word_is(word, "it") ? SCENARIO_NODE_IT
+                                          : role_by_name(word);
+    if (word.size > 1 && word.data[0] == 'n') { /* A local cluster calls node 1 "n1". */
+        word = bytes_after(word, 1);
+    }
+    bool good =
+        node != 0 || (parse_digits(word, &node) == OK && node >= 1 && node <= SCENARIO_NODES_MAX);
+    *ret_node = (uint32_t) node;
+    return good;
 }
 
 struct roles roles_assign(const bool voters[SCENARIO_NODES_MAX + 1], uint32_t last_leader,

@@ -28,6 +28,9 @@ const char *role_name(uint32_t role);
 /* Returns the role that a word names, or 0 if it names none. */
 uint32_t role_by_name(struct bytes word);
 
+/* Reads a node's number or name, a role, `all` or `it`. Returns false for any other word. */
+bool target_by_name(struct bytes word, uint32_t *ret_node);
+
 /* Assigns the roles. `voters` says by node which voters run. `last_leader` is the node that leads,
  * or led last. If `leads` is false, it is neither leader nor follower. If it is 0, nobody has a
  * role. */

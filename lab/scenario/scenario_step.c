@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/text/parse.h"
 #include "base/text/unicode.h"
+#include "lab/scenario/cluster_command.h"
 #include "lab/scenario/roles.h"
 
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -114,27 +115,13 @@ struct draft {
     uint32_t nodes_count;
 };
 
-static bool node_of(struct bytes word, uint32_t *ret_node)
-{
-    uint64_t node = word_is(word, "all")  ? SCENARIO_NODE_ALL
-                    : word_is(word, "it") ? SCENARIO_NODE_IT
-                                          : role_by_name(word);
-    if (word.size > 1 && word.data[0] == 'n') { /* A local cluster calls node 1 "n1". */
-        word = bytes_after(word, 1);
-    }
-    bool good =
-        node != 0 || (parse_digits(word, &node) == OK && node >= 1 && node <= SCENARIO_NODES_MAX);
-    *ret_node = (uint32_t) node;
-    return good;
-}
-
 static int read_nodes(struct reader *r, struct draft *d)
 {
     struct bytes word;
     uint32_t node = 0;
     do {
         int err = reader_next(r, "a node", &word);
-        if (err == OK && !node_of(word, &node)) {
+        if (err == OK && !target_by_name(word, &node)) {
             err = reader_bad(r, word,
                              "a node is expected: 1 to %d, leader, follower, follower1 to "
                              "follower%d, all or it",
@@ -149,7 +136,7 @@ static int read_nodes(struct reader *r, struct draft *d)
             return err;
         }
         d->nodes[d->nodes_count++] = node;
-    } while (reader_more(r) && !reader_peek_elections(r) && node_of(r->words[r->at], &node));
+    } while (reader_more(r) && !reader_peek_elections(r) && target_by_name(r->words[r->at], &node));
     return OK;
 }
 
@@ -176,8 +163,9 @@ static int read_link(struct reader *r, struct scenario_step *step)
     size_t before = arrow == NULL ? 0 : (size_t) (arrow - word.data);
     step->both = before > 0 && word.data[before - 1] == '<';
     if (arrow == NULL ||
-        !node_of(unicode_trim(bytes_of(word.data, before - (step->both ? 1 : 0))), &step->a) ||
-        !node_of(unicode_trim(bytes_after(word, before + 2)), &step->b)) {
+        !target_by_name(unicode_trim(bytes_of(word.data, before - (step->both ? 1 : 0))),
+                        &step->a) ||
+        !target_by_name(unicode_trim(bytes_after(word, before + 2)), &step->b)) {
         return reader_bad(r, word, "a link is expected: 1->2, or 1<->2 for both directions");
     }
     return OK;
@@ -188,7 +176,7 @@ static int read_link(struct reader *r, struct scenario_step *step)
 static uint8_t *group_of(struct scenario_step *step, struct bytes word)
 {
     uint32_t node = 0;
-    if (!node_of(word, &node)) {
+    if (!target_by_name(word, &node)) {
         return word_is(word, "rest") ? &step->rest_group : NULL;
     }
     return is_role(node)                ? &step->role_group[role_index(node)]
@@ -346,11 +334,50 @@ int scenario_read_condition(struct reader *r, struct scenario_when *ret_when)
     return err;
 }
 
+/* Reads a fault, and adds its steps. The draft says when they are due. */
+static int read_fault(struct reader *r, struct draft d)
+{
+    uint32_t kind = 0;
+    int err = read_form(r, "fault", STEP_FORMS, STEP_KINDS, &d, &kind);
+    d.step.kind = (uint8_t) kind;
+    if (err == OK && STEPS[kind].end != STEP_NONE && reader_peek(r, "for")) {
+        err = read_operand(r, bytes_str("FOR"), &d, &kind);
+    }
+    for (uint32_t i = 0; i < u64_max(d.nodes_count, 1) && err == OK; i++) {
+        if (d.scenario->steps_count == SCENARIO_STEPS_MAX) {
+            return scenario_error(r->error, "more than %d steps", SCENARIO_STEPS_MAX);
+        }
+        d.step.a = d.nodes_count == 0 ? d.step.a : d.nodes[i];
+        scenario_add(d.scenario, &d.step);
+    }
+    return err;
+}
+
+/* Reads the rest of the line, which may be a command of the local cluster. */
+static int read_faults(struct reader *r, const struct draft *d)
+{
+    struct buf lines;
+    buf_init(&lines, SCENARIO_TEXT_MAX);
+    int err = cluster_command_translate(r, &lines);
+    if (err == OK && lines.size == 0) {
+        err = read_fault(r, *d);
+    }
+    for (struct bytes rest = buf_bytes(&lines); err == OK && rest.size > 0;) {
+        struct reader line = {.error = r->error, .election_us = r->election_us};
+        err = reader_split(&line, unicode_next_line(&rest));
+        err = err == OK ? read_fault(&line, *d) : err;
+        if (err == OK && reader_more(&line)) {
+            err = reader_bad(&line, line.words[line.at], "not expected here");
+        }
+    }
+    buf_release(&lines);
+    return err;
+}
+
 int scenario_read_step(struct reader *r, struct scenario *s, bool when)
 {
     struct draft d = {.scenario = s};
     struct fields_seen seen = {0};
-    uint32_t kind = WHEN_TIME;
     int err;
     if (when) {
         err = scenario_read_condition(r, &d.step.when);
@@ -360,21 +387,7 @@ int scenario_read_step(struct reader *r, struct scenario *s, bool when)
     } else {
         err = reader_field(r, field_find(step_fields, "when", bytes_str("from")), &d.step);
     }
-    if (err == OK) {
-        err = read_form(r, "fault", STEP_FORMS, STEP_KINDS, &d, &kind);
-        d.step.kind = (uint8_t) kind;
-    }
-    if (err == OK && STEPS[kind].end != STEP_NONE && reader_peek(r, "for")) {
-        err = read_operand(r, bytes_str("FOR"), &d, &kind);
-    }
-    for (uint32_t i = 0; i < u64_max(d.nodes_count, 1) && err == OK; i++) {
-        if (s->steps_count == SCENARIO_STEPS_MAX) {
-            return scenario_error(r->error, "more than %d steps", SCENARIO_STEPS_MAX);
-        }
-        d.step.a = d.nodes_count == 0 ? d.step.a : d.nodes[i];
-        scenario_add(s, &d.step);
-    }
-    return err;
+    return err == OK ? read_faults(r, &d) : err;
 }
 
 /* ---- Printing ---- */
