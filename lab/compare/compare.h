@@ -117,7 +117,8 @@ void compare_csv(const struct comparison *c, FILE *out);       /* a line a trial
 #define COMPARE_TITLE(name, word, title, unit) {title, UNIT_##unit},
 #define COMPARE_KIND_TITLES(name, word) {word " p50", UNIT_TIME}, {word " p99", UNIT_TIME},
 #define COMPARE_TITLES                                                                             \
-    MEASURE_MAP(COMPARE_TITLE) SCENARIO_OP_MAP(COMPARE_KIND_TITLES) SITE_VALUES_MAP(COMPARE_TITLE)
+    MEASURE_MAP(COMPARE_TITLE) SCENARIO_OP_MAP(COMPARE_KIND_TITLES)                                \
+    {MEASURE_SLOW_TITLE, UNIT_TIME}, SITE_VALUES_MAP(COMPARE_TITLE)
 
 /* Values of an outcome after the measures: those of the sites, answered operations a second in each
  * part of the run, and latency by the share of operations, in percent. */

@@ -10,9 +10,10 @@
 /* The calls that show whether the cluster serves, and how far the search has come in them. */
 struct probes {
     const struct scenario *scenario;
-    struct logged_call *tried; /* in the order of their start */
+    bool writes;               /* Writes delimit the gaps, unless the run has only reads. */
+    struct logged_call *tried; /* all calls that need a quorum, in the order of their start */
     size_t tried_count;
-    struct logged_call *answered; /* in the order of their end */
+    struct logged_call *answered; /* the calls that delimit gaps, in the order of their end */
     size_t answered_count;
     size_t oldest; /* all of `tried` before this one had ended when the gap began */
     size_t ending; /* the index in `answered` of the call that ends the gap */
@@ -33,33 +34,31 @@ static int by_end(const void *left, const void *right)
 
 static void collect(struct probes *p, const struct call_log *log)
 {
-    bool writes = false;
     for (size_t i = 0; i < log->count; i++) {
-        writes = writes || log->calls[i].writes;
+        p->writes = p->writes || log->calls[i].writes;
     }
     p->tried = xcalloc(log->count + 1, sizeof *p->tried);
     p->answered = xcalloc(log->count + 1, sizeof *p->answered);
     for (size_t i = 0; i < log->count; i++) {
         const struct logged_call *call = &log->calls[i];
-        if (call->writes != writes || call->kind == SCENARIO_OP_LOCAL ||
-            call->outcome == CALL_ABANDONED) {
+        if (call->kind == SCENARIO_OP_LOCAL || call->outcome == CALL_ABANDONED) {
             continue;
         }
         p->tried[p->tried_count++] = *call;
-        if (call_is_answered(call)) {
+        if (call_is_answered(call) && call->writes == p->writes) {
             p->answered[p->answered_count++] = *call;
         }
     }
     qsort(p->answered, p->answered_count, sizeof *p->answered, by_end);
 }
 
-/* Returns the least latency of the first DOWNTIME_NEIGHBOURS answered calls, or 0 without any. */
-static uint64_t fastest_us(const struct logged_call *calls, size_t count)
+/* Returns the least latency of the first DOWNTIME_NEIGHBOURS answered writes, or 0 without any. */
+static uint64_t fastest_us(const struct probes *p, const struct logged_call *calls, size_t count)
 {
     uint64_t least_us = UINT64_MAX;
     uint32_t seen = 0;
     for (size_t i = 0; i < count && seen < DOWNTIME_NEIGHBOURS; i++) {
-        if (call_is_answered(&calls[i])) {
+        if (call_is_answered(&calls[i]) && calls[i].writes == p->writes) {
             least_us = u64_min(least_us, calls[i].end_us - calls[i].start_us);
             seen++;
         }
@@ -71,38 +70,43 @@ static uint64_t fastest_us(const struct logged_call *calls, size_t count)
 static uint64_t limit_us(const struct probes *p, size_t later)
 {
     size_t before = (size_t) u64_min(p->ending, DOWNTIME_NEIGHBOURS);
-    uint64_t latency_us = u64_max(fastest_us(p->answered + p->ending - before, before),
-                                  fastest_us(p->tried + later, p->tried_count - later));
+    uint64_t latency_us = u64_max(fastest_us(p, p->answered + p->ending - before, before),
+                                  fastest_us(p, p->tried + later, p->tried_count - later));
     return u64_max(DOWNTIME_FACTOR * latency_us, p->scenario->options[OPTION_HEARTBEAT]);
 }
 
-/* `node` answers the write that ends the gap; it is 0 if the gap lasts to the end of the run. */
-static uint64_t down_us(struct probes *p, const struct gap *gap, uint32_t node)
+/* Returns how much of the gap the call spent without an answer. A refusal is not an answer. */
+static uint64_t unanswered_us(const struct logged_call *call, const struct gap *gap)
 {
-    uint64_t tried_us = 0;   /* how long before the end of the gap the first write was tried */
-    uint64_t at_node_us = 0; /* the first write at `node` */
-    uint64_t waited_us = 0;  /* the first write that counts at another node */
+    uint64_t to_us = call_is_answered(call) ? u64_min(call->end_us, gap->to_us) : gap->to_us;
+    return call->end_us <= gap->from_us ? 0 : to_us - u64_max(call->start_us, gap->from_us);
+}
+
+static uint64_t down_us(struct probes *p, const struct gap *gap)
+{
     while (p->oldest < p->tried_count && p->tried[p->oldest].end_us <= gap->from_us) {
         p->oldest++;
     }
-    size_t i = p->oldest;
-    for (; i < p->tried_count && p->tried[i].start_us < gap->to_us; i++) {
+    size_t later = p->oldest;
+    while (later < p->tried_count && p->tried[later].start_us < gap->to_us) {
+        later++;
+    }
+    uint64_t limit = limit_us(p, later);
+    uint64_t longest_us = 0;
+    uint32_t used_nodes = 0; /* Both sets have a bit for each node. */
+    uint32_t overdue_nodes = 0;
+    for (size_t i = p->oldest - u64_min(p->oldest, DOWNTIME_RECENT); i < later; i++) {
         const struct logged_call *call = &p->tried[i];
-        if (call->end_us <= gap->from_us) {
-            continue;
-        }
-        uint64_t since_us = gap->to_us - u64_max(call->start_us, gap->from_us);
-        tried_us = u64_max(tried_us, since_us);
-        if (call->node == node) {
-            at_node_us = u64_max(at_node_us, since_us);
-        } else if (call->outcome != CALL_REFUSED || node == 0) {
-            waited_us = u64_max(waited_us, since_us);
+        uint64_t waited_us = unanswered_us(call, gap);
+        used_nodes |= 1U << call->node;
+        if (waited_us > limit) {
+            overdue_nodes |= 1U << call->node;
+            longest_us = u64_max(longest_us, call->writes == p->writes ? waited_us : 0);
         }
     }
-    uint64_t limit = limit_us(p, i);
-    bool overdue =
-        at_node_us > limit || waited_us > u64_max(limit, p->scenario->options[OPTION_ELECTION]);
-    return overdue ? tried_us : 0;
+    uint32_t majority = ((uint32_t) __builtin_popcount(used_nodes) / 2) + 1;
+    uint32_t overdue = (uint32_t) __builtin_popcount(overdue_nodes);
+    return overdue >= u64_min(majority, p->scenario->clients) ? longest_us : 0;
 }
 
 struct gap *downtime_gaps(const struct record *r, size_t *ret_count)
@@ -124,7 +128,7 @@ struct gap *downtime_gaps(const struct record *r, size_t *ret_count)
             continue;
         }
         if (gap.to_us - from_us > r->scenario->options[OPTION_HEARTBEAT]) {
-            gap.down_us = down_us(&p, &gap, ends ? call->node : 0);
+            gap.down_us = down_us(&p, &gap);
         }
         gaps[count++] = gap;
         from_us = gap.to_us;

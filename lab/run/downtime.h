@@ -1,16 +1,15 @@
 /*
  * downtime.h - the gaps between answered writes, and which of them are down-time.
  *
- * A gap is no down-time if nobody asked, if the cluster is merely slow, or if the clients happened
- * to ask nodes that were cut off. A gap is down-time, from the first write that was tried in it, if
- * a write was overdue:
+ * The cluster is down while it answers no write, and calls are overdue at a majority of the nodes
+ * in use. A slow or cut-off minority is therefore never downtime, however rarely the others are
+ * asked. Such a gap counts from the first write that was tried in it.
  *
- *   - The limit is DOWNTIME_FACTOR times the latency of the cluster at that time, and at least a
- *     heartbeat interval. That latency is the fastest of the DOWNTIME_NEIGHBOURS writes before the
- *     gap, or the fastest of those after it, whichever is slower.
- *   - A write is overdue if the node that ends the gap had been asked for longer than the limit.
- *   - A write at another node is overdue after the limit and an election time-out. A refusal by
- *     another node counts only in a gap that never ends.
+ *   - A call is overdue once it has gone without an answer for DOWNTIME_FACTOR times the latency of
+ *     the cluster, and at least a heartbeat interval. That latency is the fastest of the
+ *     DOWNTIME_NEIGHBOURS writes before the gap, or of those after it, whichever is slower.
+ *   - The nodes in use got one of the DOWNTIME_RECENT calls before the gap, or a call in it.
+ *   - If there are too few clients to wait at a majority, one node for each client is enough.
  *
  * In a run without writes, linearizable reads take their place.
  */
@@ -19,7 +18,7 @@
 
 #include "lab/run/record.h"
 
-enum { DOWNTIME_FACTOR = 3, DOWNTIME_NEIGHBOURS = 8 };
+enum { DOWNTIME_FACTOR = 3, DOWNTIME_NEIGHBOURS = 8, DOWNTIME_RECENT = 64 };
 
 struct gap {
     uint64_t from_us;

@@ -25,6 +25,7 @@ static const struct {
     const char *title;
     uint8_t unit;
 } NAMES[] = {
+    [MEASURE_SLOW] = {"slow_us", MEASURE_SLOW_TITLE, MEASURE_UNIT_TIME},
 #define X(name, word, title, unit) [MEASURE_##name] = {word, title, MEASURE_UNIT_##unit},
     MEASURE_MAP(X)
 #undef X
@@ -138,6 +139,38 @@ static void find_latencies(const struct record *r, struct measured *m)
         m->values[MEASURE_BY_KIND + 2 * kind + 1] = stats_quantile(sorted, count, 0.99);
         free(sorted);
     }
+}
+
+static bool is_write(const void *ctx, const struct logged_call *call)
+{
+    (void) ctx;
+    return call->writes;
+}
+
+static double slow_period_us(const struct record *r, uint64_t fault_us)
+{
+    const struct call_filter before = {.to_us = fault_us, .accepts = is_write};
+    size_t count;
+    double *sorted = call_log_latencies(&r->calls, &before, &count);
+    double limit_us = DOWNTIME_FACTOR * stats_quantile(sorted, count, 0.5);
+    free(sorted);
+    uint64_t until_us = fault_us;
+    int64_t lead = 0; /* slow writes minus the others */
+    int64_t lead_max = 0;
+    for (size_t i = 0; i < r->calls.count; i++) {
+        const struct logged_call *call = &r->calls.calls[i];
+        if (!call->writes || call->outcome == CALL_ABANDONED || call->start_us < fault_us ||
+            call->start_us > record_end_us(r)) {
+            continue;
+        }
+        bool fast = call_is_answered(call) && (double) (call->end_us - call->start_us) <= limit_us;
+        lead += fast ? -1 : 1;
+        if (lead > lead_max) {
+            lead_max = lead;
+            until_us = call->start_us;
+        }
+    }
+    return (double) (until_us - fault_us);
 }
 
 static int compare_u64(const void *a, const void *b)
@@ -365,6 +398,7 @@ void measure_record(const struct record *r, struct measured *m)
     uint64_t commit_us = first_answer_us(r, m->fault_us);
     m->values[MEASURE_FIRST_COMMIT] =
         commit_us == UINT64_MAX ? NAN : (double) (commit_us - m->fault_us);
+    m->values[MEASURE_SLOW] = m->fault_us == UINT64_MAX ? NAN : slow_period_us(r, m->fault_us);
     m->values[MEASURE_LEADERS] = NAN;
     m->values[MEASURE_CAMPAIGNS] = NAN;
     if (leads(r)) {

@@ -20,8 +20,11 @@
  *     campaigns     nodes that began to stand for election, or did again in a higher epoch; a
  *                   pre-vote and the election that follows it are one
  *     gap           longest time without an answered write, whatever the reason
- *     down          sum of the gaps in which writes were overdue (downtime.h)
+ *     down          sum of the gaps in which calls were overdue at most nodes (downtime.h)
  *     windows       the number of these gaps
+ *     slow          fault to the moment up to which slow writes outnumber the others by the most.
+ *                   A write is slow unless it is answered within DOWNTIME_FACTOR times the median
+ *                   before the fault
  *     lost          acknowledged writes that a later state does not have (K1, D1): list elements
  *                   missing from the last read of their list; values of registers that a last read
  *                   does not reflect although nothing was written since
@@ -70,9 +73,12 @@ enum measure {
 #define X(name, word) MEASURE_##name##_P50, MEASURE_##name##_P99,
     SCENARIO_OP_MAP(X)
 #undef X
-        MEASURES,
-    MEASURE_BY_KIND = MEASURES - 2 * SCENARIO_OPS, /* the first of these latencies */
+    MEASURE_SLOW, /* A new measure goes last, so that the columns of the CSV keep their places. */
+    MEASURES,
+    MEASURE_BY_KIND = MEASURE_SLOW - 2 * SCENARIO_OPS, /* the first latency of a kind of call */
 };
+
+#define MEASURE_SLOW_TITLE "slow period"
 
 enum measure_unit { MEASURE_UNIT_COUNT, MEASURE_UNIT_TIME, MEASURE_UNIT_RATE };
 

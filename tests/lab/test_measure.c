@@ -228,7 +228,7 @@ TEST(test_measure_red_run_is_measured_until_then)
     r.result.red = true;
     r.result.at_us = 2100 * MS;
     const struct measured *m = measure(&r);
-    assert_near(m->values[MEASURE_DOWN], 0);
+    assert_near(m->values[MEASURE_DOWN], 100.0 * MS);
     assert_near(m->values[MEASURE_GAP], 190.0 * MS);
     assert_true(m->values[MEASURE_THROUGHPUT] > 9);
     assert_true(isnan(m->values[MEASURE_LOST]));
@@ -333,14 +333,66 @@ TEST(test_measure_gap_without_an_overdue_write_is_no_down_time)
     assert_near(m->values[MEASURE_GAP], 1100.0 * MS);
 }
 
-TEST(test_measure_long_wait_at_any_node_is_down_time)
+TEST(test_measure_long_wait_is_down_time_only_at_a_majority)
+{
+    static const struct {
+        uint32_t clients;
+        uint64_t read_ms; /* how long node 3 takes for a read, while a write waits at node 2 */
+        double down_ms;
+    } cases[] = {{8, 10, 0}, {8, 50, 0}, {8, 51, 1010}, {1, 10, 1010}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct record r;
+        begin(&r, "raft");
+        struct scenario s = *r.scenario;
+        s.clients = cases[i].clients;
+        r.scenario = &s;
+        add_steady(&r, 0, 3000, 10);
+        put(&r, 2, 3000, 4000, CALL_TIMED_OUT);
+        (void) call(&r, SCENARIO_OP_GET, 3, 3100, 3100 + cases[i].read_ms, CALL_ANSWERED);
+        add_steady(&r, 4000, 10000, 10);
+        assert_near(measure(&r)->values[MEASURE_DOWN], cases[i].down_ms * MS);
+    }
+}
+
+TEST(test_measure_down_time_is_the_same_at_any_rate)
+{
+    static const struct {
+        const char *fault;
+        double least_ms, most_ms;
+    } cases[] = {{"link follower->all delay 200ms", 0, 0},
+                 {"isolate follower for 2s", 0, 0},
+                 {"pause follower for 2s", 0, 0},
+                 {"pause all for 2s", 1600, 2500}};
+    static struct measured m;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        for (uint32_t rate = 10; rate <= 250; rate *= 5) {
+            char text[256];
+            struct scenario s;
+            (void) snprintf(text, sizeof text,
+                            "scenario 2\nengine raft\nlength 5s\nmix put 1\n"
+                            "clients 64 keys 1000 rate %u\nat 2s %s\n",
+                            rate, cases[i].fault);
+            assert_int_equal(scenario_parse(bytes_str(text), &s, NULL), OK);
+            compare_trial_sim(&s, &m);
+            assert_false(m.red);
+            assert_in_range(m.values[MEASURE_DOWN], cases[i].least_ms * MS, cases[i].most_ms * MS);
+            scenario_release(&s);
+        }
+    }
+}
+
+/* After 6 s, a third of the writes stay slow, like those of a slow node's own clients. */
+TEST(test_measure_slow_period_ends_when_most_writes_are_fast)
 {
     struct record r;
     begin(&r, "raft");
+    event(&r, 3000, TRACE_FAULT, 1, 0, "link");
     add_steady(&r, 0, 3000, 10);
-    put(&r, 2, 3000, 4000, CALL_TIMED_OUT);
-    add_steady(&r, 4000, 10000, 10);
-    assert_near(measure(&r)->values[MEASURE_DOWN], 1010.0 * MS);
+    for (uint64_t ms = 3000; ms < 10000; ms += 100) {
+        bool slow = ms <= 6000 ? ms != 4000 : ms % 300 == 0;
+        put(&r, 1, ms, ms + (slow ? 31 : 30), CALL_ANSWERED);
+    }
+    assert_near(measure(&r)->values[MEASURE_SLOW], 3000.0 * MS);
 }
 
 TEST(test_measure_run_without_writes_is_judged_by_its_reads)
