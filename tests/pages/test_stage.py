@@ -379,3 +379,10 @@ def test_a_violation_stops_time_and_is_shown():
         page.find(".marks [data-kind=violation]")
         page.click("#back")
         assert page.js("return document.querySelector('.alarm').textContent;") == ""
+
+
+def test_only_elements_with_a_role_have_a_label():
+    """ARIA prohibits a name on a generic element, and screen readers ignore it."""
+    for page in opened(LED):
+        page.find(".chip")
+        assert not page.all(":is(span, div, pre, p, g)[aria-label]:not([role])")

@@ -99,7 +99,8 @@ function diskWords(node) {
 function addLogRow(table, node, frame) {
     const row = el(table, 'div.log-row', {'data-node': node.id, 'data-role': node.role});
     const [has, lacks] = diskWords(node);
-    el(el(row, 'span.gutter'), 'span.chip', {'aria-label': `Node ${node.id}`}, node.id);
+    el(el(row, 'span.gutter'), 'span.chip', {role: 'img', 'aria-label': `Node ${node.id}`},
+       node.id);
     const slots = el(row, 'div.slots');
     node.slots.forEach(slot => addSlot(slots, node, slot));
     if (node.slots.length === 0) {

@@ -53,7 +53,7 @@ class Ring {
     pickable(element, what, keyboard) {
         const pick = () => this.onPick(what, element);
         setAttributes(element, {
-            role: keyboard && 'button',
+            role: keyboard ? 'button' : element.hasAttribute('aria-label') && 'img',
             tabindex: keyboard && 0,
             onclick: pick,
             onkeydown: event => {

@@ -85,7 +85,8 @@ class Story {
                 'data-routine': line.routine,
             });
             const words = el(line.element, 'span');
-            line.nodes.forEach(id => el(words, 'span.chip', {'aria-label': `Node ${id}`}, id));
+            line.nodes.forEach(id =>
+                el(words, 'span.chip', {role: 'img', 'aria-label': `Node ${id}`}, id));
             words.append(line.nodes.length > 1 ? 'each ' : '', line.text, line.to.length === 0 ? ''
                 : ` to node${line.to.length > 1 ? 's' : ''} ${line.to.join(', ')}.`);
             if (line.rule) {
@@ -139,7 +140,8 @@ function citation({paper, section}) {
 
 function addSource(parent, {source, first, line}) {
     const indent = Math.min(...source.filter(text => text).map(text => text.search(/\S/)));
-    const code = el(el(parent, 'pre.source', {tabindex: 0, 'aria-label': 'The source'}), 'code');
+    const box = el(parent, 'pre.source', {tabindex: 0, role: 'group', 'aria-label': 'The source'});
+    const code = el(box, 'code');
     source.forEach((text, i) => {
         const row = el(code, first + i === line ? 'mark' : 'span', {'data-line': first + i},
             `${text.slice(indent)}\n`);
