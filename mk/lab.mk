@@ -45,13 +45,14 @@ $(OUT)/commit: FORCE
 	@commit='$(COMMIT)'; echo "$$commit" | cmp -s - $@ || echo "$$commit" > $@
 
 # The standard situations, or ALL scripts, on every engine. Real processes run in real time.
-TRIALS ?= $(if $(ON_PROCESSES),1,$(if $(ALL),6,30))
+TRIALS ?= $(if $(ON_PROCESSES),1,$(if $(ALL),6,20))
 ON_PROCESSES = $(filter-out 0,$(REAL))
 compare:
+	$(if $(STORE),$(if $(ON_PROCESSES),,$(error STORE needs real processes: add REAL=1)))
 	@scripts/install-deps $(if $(ON_PROCESSES),,--only Chart.js)
 	@$(SUBMAKE) all
 	@$(BIN)/synod-sim compare $(if $(ALL),,--situations) --trials $(TRIALS) --output $(BIN)/compare \
-	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real)
+	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real) $(if $(STORE),--store '$(STORE)')
 
 # Side by side with etcd. scripts/bench --help says how to choose single rows.
 bench:

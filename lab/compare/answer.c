@@ -8,6 +8,10 @@
 
 enum { TEXT_MAX = 1024 };
 
+#define EXTENSIONS                                                                                 \
+    "Synod's engines extend the papers: Raft as published, for one, stays down if only a node "    \
+    "with a stale log reaches a quorum."
+
 /* ---- Safety ---- */
 
 struct safety {
@@ -89,6 +93,16 @@ static void say_safety(const struct comparison *c, struct buf *out)
 
 /* ---- The table ---- */
 
+/* One trial without a value leaves the cell without one. */
+static double mean_of(const struct comparison *c, const struct compare_cell *cell, uint32_t measure)
+{
+    double sum = 0;
+    for (uint32_t i = 0; i < cell->count; i++) {
+        sum += compare_trial(c, cell, i)->values[measure];
+    }
+    return sum / cell->count;
+}
+
 static void set_mean(const struct comparison *c, const struct situation *s, uint32_t engine,
                      const int8_t *signs, struct table *t)
 {
@@ -100,13 +114,10 @@ static void set_mean(const struct comparison *c, const struct situation *s, uint
         table_set(t, 2 + engine, "%s", obstacle)->tone = cell->wrong > 0 ? TONE_BAD : TONE_QUIET;
         return;
     }
-    double sum = 0; /* One trial without a value leaves the cell without one. */
-    for (uint32_t i = 0; i < cell->count; i++) {
-        sum += compare_trial(c, cell, i)->values[s->measure];
-    }
-    experiment_text(&c->e, &mean, sum / cell->count, text);
+    double value = mean_of(c, cell, s->measure);
+    experiment_text(&c->e, &mean, value, text);
     struct table_cell *to = table_set(t, 2 + engine, "%s%s", signs[engine] != 0 ? "* " : "", text);
-    to->value = sum / cell->count;
+    to->value = value;
     if (signs[engine] != 0) {
         to->tone = signs[engine] < 0 ? TONE_GOOD : TONE_WARN;
     }
@@ -133,12 +144,24 @@ static void make_table(const struct comparison *c, const struct ranking *r, cons
             set_mean(c, s, e, r->signs[i], t);
         }
     }
+    const char *except = o->named ? "" : ", except for throughput";
     if (r->judges) {
-        table_note(t, "Means of %u trials; lower is better. * differs from %s (95 %% confidence).",
-                   o->run.trials, ranking_title(o->engines[r->reference]));
+        table_note(t,
+                   "Means of %u trials; lower is better%s. * differs from %s (95 %% confidence).",
+                   o->run.trials, except, ranking_title(o->engines[r->reference]));
     } else {
-        table_note(t, "Lower is better. %.*s", (int) r->method.size, (const char *) r->method.data);
+        table_note(t, "Lower is better%s. %.*s", except, (int) r->method.size,
+                   (const char *) r->method.data);
     }
+}
+
+static void print_paragraph(struct bytes text, FILE *out, uint32_t width)
+{
+    struct table t;
+    table_init(&t, NULL); /* A table without columns is its note, broken into lines. */
+    table_note(&t, "%.*s", (int) text.size, (const char *) text.data);
+    table_text(&t, out, width, false);
+    table_release(&t);
 }
 
 void answer_text(const struct comparison *c, const struct ranking *r, FILE *out, uint32_t width,
@@ -148,18 +171,29 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
     struct table t;
     buf_init(&safety, TEXT_MAX);
     say_safety(c, &safety);
-    table_init(&t, NULL); /* A table without columns is its note, broken into lines. */
-    table_note(&t, "%.*s", (int) safety.size, (const char *) safety.data);
-    table_text(&t, out, width, colour);
-    table_release(&t);
+    if (!c->options->named) {
+        print_paragraph(bytes_str(EXTENSIONS), out, width);
+    }
+    print_paragraph(buf_bytes(&safety), out, width);
     buf_release(&safety);
     (void) fputc('\n', out);
     make_table(c, r, NULL, &t);
     table_text(&t, out, width, colour);
     table_release(&t);
+    for (uint32_t i = 0; i < r->matches_count && r->judges; i++) {
+        (void) fputs(i == 0 ? "\n" : "", out);
+        print_paragraph(bytes_str(r->matches[i].note), out, width);
+    }
+    if (c->options->brief && !c->options->run.real) {
+        print_paragraph(
+            bytes_str(
+                "These runs were simulated. `make compare REAL=1` runs the libuv server, also "
+                "with STORE=leveldb, and ALL=1 adds more situations."),
+            out, width);
+    }
 }
 
-/* ---- The picture ---- */
+/* ---- The pictures ---- */
 
 /* Writes the mean throughput in each bucket after the warm-up, as points of plot.js. */
 static void put_throughput(const struct comparison *c, const struct compare_cell *cell,
@@ -207,6 +241,44 @@ static void put_picture(const struct comparison *c, uint32_t script, struct json
     json_end_object(j);
 }
 
+/* Returns the index of a script, or the number of scripts if it was not run. */
+static uint32_t find_script(const struct compare_options *o, const char *name)
+{
+    uint32_t s = 0;
+    while (s < o->scripts_count && strcmp(o->scripts[s].name, name) != 0) {
+        s++;
+    }
+    return s;
+}
+
+/* Writes each engine's throughput and latency at each load, if all loads were run. */
+static void put_loads(const struct comparison *c, struct json *j)
+{
+    const struct compare_options *o = c->options;
+    for (uint32_t i = 0; i < SITUATION_LOADS; i++) {
+        if (find_script(o, situation_loads[i]) == o->scripts_count) {
+            return;
+        }
+    }
+    json_begin_object(j, "loads");
+    for (uint32_t e = 0; e < o->engines_count; e++) {
+        json_begin_array(j, engine_name(o->engines[e]));
+        for (uint32_t i = 0; i < SITUATION_LOADS; i++) {
+            const struct compare_cell *cell =
+                compare_cell(c, find_script(o, situation_loads[i]), e);
+            if (ranking_obstacle(c, cell).word == NULL) {
+                json_begin_object(j, NULL);
+                json_u64(j, "clients", cell->script->scenario.clients);
+                json_double(j, "throughput", mean_of(c, cell, MEASURE_THROUGHPUT));
+                json_double(j, "put_p50_us", mean_of(c, cell, MEASURE_PUT_P50));
+                json_end_object(j);
+            }
+        }
+        json_end_array(j);
+    }
+    json_end_object(j);
+}
+
 void answer_json(const struct comparison *c, const struct ranking *r, struct json *j)
 {
     struct buf safety;
@@ -219,10 +291,13 @@ void answer_json(const struct comparison *c, const struct ranking *r, struct jso
     make_table(c, r, "All engines", &t);
     table_json(&t, j, "table");
     table_release(&t);
-    for (uint32_t s = 0; s < c->options->scripts_count; s++) {
-        if (strcmp(c->options->scripts[s].name, SITUATION_PICTURE) == 0) {
-            put_picture(c, s, j);
-        }
+    if (!c->options->named) {
+        json_text(j, "extensions", bytes_str(EXTENSIONS));
     }
+    uint32_t pictured = find_script(c->options, SITUATION_PICTURE);
+    if (pictured < c->options->scripts_count) {
+        put_picture(c, pictured, j);
+    }
+    put_loads(c, j);
     json_end_object(j);
 }

@@ -1,17 +1,17 @@
 /*
- * answer.h - a comparison at a glance: whether it was safe, one table of all engines, and one
- * picture. The terminal ends with it, and the page opens with it.
+ * answer.h - a comparison at a glance: whether it was safe, one table of all engines, when to
+ * choose which, and two pictures. The terminal ends with it, and the page opens with it.
  */
 #ifndef SYNOD_LAB_COMPARE_ANSWER_H
 #define SYNOD_LAB_COMPARE_ANSWER_H
 
 #include "lab/compare/ranking.h"
 
-/* Prints the sentences on safety, and the table. Errors of writing stay with `out`. */
+/* Prints all but the pictures. Errors of writing stay with `out`. */
 void answer_text(const struct comparison *c, const struct ranking *r, FILE *out, uint32_t width,
                  bool colour);
 
-/* Writes the member "answer" of an object. It has a picture if SITUATION_PICTURE was run. */
+/* Writes the member "answer" of an object. It has the pictures whose scripts were run. */
 void answer_json(const struct comparison *c, const struct ranking *r, struct json *j);
 
 #endif

@@ -13,6 +13,14 @@
 enum { TEXT_MAX = 1 << 14, PHRASE_MAX = 384, SIDES = 2 };
 enum { COLUMN_SITUATION, COLUMN_MEASURE, COLUMN_VERDICT, COLUMN_MEANS, COLUMN_INTERVAL = 5 };
 
+/* The advice gives an engine's largest advantages, if they reach REASON_PERCENT. */
+enum { REASONS_MAX = 3, REASON_PERCENT = 10 };
+
+struct reason {
+    double share; /* the difference divided by the larger mean; 0 if the place is unused */
+    char text[PHRASE_MAX];
+};
+
 /* A table while it is filled. */
 struct match {
     const struct comparison *c;
@@ -20,11 +28,9 @@ struct match {
     struct table *table;
     uint32_t engines[SIDES]; /* indexes into the engines of the options */
     const char *titles[SIDES];
-    uint32_t comparisons; /* in all matches */
-    uint32_t wins[SIDES];
-    uint32_t undecided;              /* rows in which no difference is shown */
-    char example[SIDES][PHRASE_MAX]; /* a row that each side wins, see note_win */
-    double saved_us[SIDES];          /* by how much it wins that row */
+    uint32_t comparisons;                      /* in all matches */
+    uint32_t judged;                           /* rows that have an interval */
+    struct reason reasons[SIDES][REASONS_MAX]; /* the largest share first */
 };
 
 const char *ranking_title(const struct engine_ops *engine)
@@ -128,17 +134,24 @@ static void set_interval(struct match *m, const struct situation *s, const struc
         ->value = p->high - p->difference;
 }
 
-/* A side's example is the row in which it saves the most time, or else the first that it wins. */
-static void note_win(struct match *m, const struct situation *s, double difference,
-                     char means[SIDES][TABLE_NUMBER_MAX])
+static void note_win(struct match *m, const struct situation *s, const struct stats_paired *p,
+                     uint32_t winner, char means[SIDES][TABLE_NUMBER_MAX])
 {
-    uint32_t winner = difference < 0 ? 0 : 1;
-    double saved_us = measure_unit(s->measure) == MEASURE_UNIT_TIME ? fabs(difference) : 0;
+    struct reason reason = {.share = fabs(p->difference) / fmax(p->mean_a, p->mean_b)};
     m->ranking->signs[m->table->rows - 1][m->engines[0]] = winner == 0 ? -1 : 1;
-    if (m->wins[winner]++ == 0 || saved_us > m->saved_us[winner]) {
-        m->saved_us[winner] = saved_us;
-        (void) snprintf(m->example[winner], PHRASE_MAX, "\"%.100s\" (%s: %s against %s)", s->title,
-                        measure_title(s->measure), means[winner], means[1 - winner]);
+    if (s->purpose != NULL) {
+        (void) snprintf(reason.text, PHRASE_MAX, "%s (%s against %s)", s->purpose, means[winner],
+                        means[1 - winner]);
+    } else {
+        (void) snprintf(reason.text, PHRASE_MAX, "lower %s in \"%.100s\" (%s against %s)",
+                        measure_title(s->measure), s->title, means[winner], means[1 - winner]);
+    }
+    for (uint32_t i = 0; i < REASONS_MAX && reason.share * 100 >= REASON_PERCENT; i++) {
+        if (reason.share > m->reasons[winner][i].share) {
+            const struct reason displaced = m->reasons[winner][i];
+            m->reasons[winner][i] = reason;
+            reason = displaced;
+        }
     }
 }
 
@@ -162,15 +175,15 @@ static void set_numbers(struct match *m, const struct situation *s, const struct
         return;
     }
     set_interval(m, s, p);
+    m->judged++;
     if (!p->shown) {
         (void) table_set(m->table, COLUMN_VERDICT, "no difference shown");
-        m->undecided++;
         return;
     }
-    uint32_t winner = p->difference < 0 ? 0 : 1;
+    uint32_t winner = (p->difference < 0) != (s->measure == MEASURE_THROUGHPUT) ? 0 : 1;
     value_text(m, s, p->difference, difference);
     (void) table_set(m->table, COLUMN_VERDICT, "%s wins by %s", m->titles[winner], difference);
-    note_win(m, s, p->difference, means);
+    note_win(m, s, p, winner, means);
 }
 
 static void add_row(struct match *m, const struct situation *s)
@@ -196,24 +209,38 @@ static void add_row(struct match *m, const struct situation *s)
 
 /* ---- A match ---- */
 
+static void advise(const struct match *m, uint32_t side, struct buf *text)
+{
+    const struct reason *reasons = m->reasons[side];
+    for (uint32_t i = 0; i < REASONS_MAX && reasons[i].share > 0; i++) {
+        bool last = i + 1 == REASONS_MAX || reasons[i + 1].share == 0;
+        if (i == 0) {
+            ERR_IGNORE(buf_printf(text, "%sChoose %s over %s for ", text->size > 0 ? " " : "",
+                                  m->titles[side], m->titles[1 - side]));
+        } else {
+            ERR_IGNORE(buf_printf(text, last ? " and " : ", "));
+        }
+        ERR_IGNORE(buf_printf(text, "%s%s", reasons[i].text, last ? "." : ""));
+    }
+}
+
 static void sum_up(const struct match *m)
 {
     struct buf text;
     buf_init(&text, TEXT_MAX);
-    uint32_t rows = m->table->rows;
-    uint32_t open = rows - m->wins[0] - m->wins[1] - m->undecided;
-    ERR_IGNORE(buf_printf(&text, "%s and %s ", m->titles[0], m->titles[1]));
-    ERR_IGNORE(open == rows ? buf_printf(&text, "cannot be ranked by these trials.")
-                            : buf_printf(&text, "show a difference in %u of %u rows.",
-                                         m->wins[0] + m->wins[1], rows));
-    for (uint32_t side = 0; side < SIDES; side++) {
-        if (m->wins[side] > 0) {
-            ERR_IGNORE(buf_printf(&text, " %s wins %u%s %s.", m->titles[side], m->wins[side],
-                                  m->wins[side] == 1 ? ":" : ", above all", m->example[side]));
-        }
+    advise(m, 1, &text);
+    advise(m, 0, &text);
+    if (m->judged == 0) {
+        ERR_IGNORE(buf_printf(&text, "%s and %s cannot be ranked by these trials.", m->titles[0],
+                              m->titles[1]));
+    } else if (text.size == 0) {
+        ERR_IGNORE(buf_printf(&text,
+                              "These trials show no difference of %d %% or more between %s and %s.",
+                              REASON_PERCENT, m->titles[0], m->titles[1]));
     }
-    if (open > 0 && open < rows) {
-        ERR_IGNORE(buf_printf(&text, " %u cannot be judged.", open));
+    if (m->judged > 0 && m->judged < m->table->rows) {
+        ERR_IGNORE(
+            buf_printf(&text, " %u of the rows cannot be judged.", m->table->rows - m->judged));
     }
     table_note(m->table, "%.*s", (int) text.size, (const char *) text.data);
     buf_release(&text);
@@ -261,7 +288,8 @@ static void say_method(struct ranking *r, const struct compare_options *o)
         ERR_IGNORE(buf_printf(
             &r->method,
             "The numbers are means of %u trials, a number fixed before the run, and lower is "
-            "better. An engine wins only if the confidence interval of the difference (first "
+            "better, except for throughput. "
+            "An engine wins only if the confidence interval of the difference (first "
             "engine minus second, paired by seed) excludes zero. The %u intervals are widened so "
             "that they hold jointly with 95 %% confidence. \"No difference shown\" does not mean "
             "equal: the interval says how large a difference may still be.",

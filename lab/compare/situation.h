@@ -3,7 +3,7 @@
  *
  * The questions depend only on which scripts are run, never on the results. To pick the largest of
  * many differences afterwards would make any confidence interval meaningless. In each of these
- * measures, less is better.
+ * measures except throughput, less is better.
  */
 #ifndef SYNOD_LAB_COMPARE_SITUATION_H
 #define SYNOD_LAB_COMPARE_SITUATION_H
@@ -15,10 +15,15 @@ enum { SITUATIONS_MAX = 2 * COMPARE_SCRIPTS_MAX };
 /* The script whose throughput over time opens the page. */
 #define SITUATION_PICTURE "crash-and-partition"
 
+/* The scripts whose latency and throughput make the second picture, by rising load. */
+enum { SITUATION_LOADS = 4 };
+extern const char *const situation_loads[SITUATION_LOADS];
+
 struct situation {
     const char *title; /* static, or the name of the script */
     uint32_t script;   /* an index into the scripts of the options */
     uint32_t measure;
+    const char *purpose; /* completes "Choose the winner for ..."; NULL in a named script */
 };
 
 /* Writes the names of the scripts of the standard situations, each once, and returns how many. */

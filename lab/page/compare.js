@@ -38,8 +38,10 @@ function runOf(cell) {
 /* ---- Which engine wins ---- */
 
 function pictureOf({about, marks, engines}) {
+    const healed = marks.slice(-1).map(([, to]) => [to, to, "Waiting calls finish"]);
     return {
-        kind: "line", title: "Throughput through a crash and a partition", marks,
+        kind: "line", title: "Throughput through a crash and a partition",
+        marks: [...marks, ...healed],
         about: `${about} The lines are means of the trials.`,
         x: {title: "time", time: true, min: Object.values(engines).flat()[0]?.[0]},
         y: {title: "answered operations per second", min: 0},
@@ -50,10 +52,27 @@ function pictureOf({about, marks, engines}) {
     };
 }
 
+function loadsChart(loads, simulated) {
+    const clients = new Set(Object.values(loads).flat().map(load => load.clients));
+    return {
+        kind: "line", title: "Latency against throughput",
+        about: `The points are ${[...clients].join(", ")} clients that put without a pause.` +
+               (simulated ? " The simulator charges no CPU time, so only the number of clients " +
+                            "and their waits for links and disks limit the throughput." : ""),
+        x: {title: "puts per second", min: 0},
+        y: {title: "median latency of a put", time: true, min: 0},
+        series: Object.entries(loads).map(([engine, points]) => ({
+            name: titleOf(engine), colour: colourOf(engine), dashed: engine === "multipaxos",
+            points: points.map(load => [load.throughput, load.put_p50_us])}))
+    };
+}
+
 /* The JSON of releases up to 1.1.0 has no answer. */
-function answerParts({answer, verdicts}) {
-    return answer ? [{kind: "list", items: [answer.safety, ...verdicts.map(match => match.about)]},
-                     answer.picture && pictureOf(answer.picture)] : [];
+function answerParts({answer, verdicts, back_end}) {
+    return answer ? [answer.extensions && {kind: "text", text: answer.extensions},
+                     {kind: "list", items: [answer.safety, ...verdicts.map(match => match.about)]},
+                     answer.picture && pictureOf(answer.picture),
+                     answer.loads && loadsChart(answer.loads, back_end === "simulator")] : [];
 }
 
 /* The JSON of releases up to 1.0.0 has no tables of winners, only sentences. */
@@ -73,8 +92,8 @@ function downTime(data, row, engine) {
 }
 
 function downTimeNote(data, engines) {
-    return (data.matches ? "Downtime is the total time during which writes were overdue and none " +
-                           "was answered. " : "") +
+    return (data.matches ? "Downtime is the total time during which calls were overdue and no " +
+                           "write was answered. " : "") +
         (data.trials === 1 ? "" : "Whiskers show the 95 % confidence interval of the median; " +
                                   "with fewer than six trials, they span all trials. ") +
         (engines.includes("paxos") ? "Basic Paxos has no leader, so a fault aimed at the leader " +

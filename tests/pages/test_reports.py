@@ -124,10 +124,14 @@ def test_compare_opens_with_which_engine_wins():
 
 
 def test_compare_opens_with_the_picture_and_keeps_formulas_out_of_csv():
-    expect(sim("compare", "crash-and-partition", "-e", "raft", "--trials", 1, "-o", path("picture")), GREEN)
+    loads = "busy-writers-1", "busy-writers-4", "busy-writers-16", "busy-writers"
+    expect(sim("compare", "crash-and-partition", *loads, "-e", "raft", "--trials", 1, "-o", path("picture")), GREEN)
     with view(path("picture.html")) as page:
-        picture = check(page, load("picture"))[0]
-        assert picture["marks"] == [[4e6, 6e6, "Leader is killed"], [8e6, 11e6, "Leader is cut off"]], picture
+        picture, curve = check(page, load("picture"))[:2]
+        assert picture["marks"] == [[4e6, 6e6, "Leader is killed"], [8e6, 11e6, "Leader is cut off"],
+                                    [11e6, 11e6, "Waiting calls finish"]], picture
+        assert curve["series"][0]["points"] \
+            == [[at["throughput"], at["put_p50_us"]] for at in load("picture")["answer"]["loads"]["raft"]], curve
         rates = dict(picture["series"][0]["points"])
         assert rates[8_250_000] == 0 and 100 < rates[3_050_000] < 400, rates
         assert page.js("return tableCsv({columns: [{title: '=a'}], rows: [[{text: '-1+1', value: -2}]]});") \

@@ -176,8 +176,19 @@ def test_the_opening_tables_follow_from_the_samples():
             mine = data["answer"]["table"]["rows"][match["rows"].index(row)][2 + ENGINES.index(engines[0])]
             assert mine["text"] == ("* " if abs(mean) > margin else "") + row[3]["text"], (mine, row)
     assert data["verdicts"][1]["rows"][0][2]["text"] == "no difference shown", data["verdicts"][1]
-    assert re.search(r'Basic Paxos wins 1: "short" \(downtime: .*Raft wins 1: "short" \(put latency p50: ',
-                     data["verdicts"][0]["about"]), data["verdicts"]
+    assert re.fullmatch(r'Choose Raft over Basic Paxos for lower put latency p50 in "short" \(.*\)\. '
+                        r'Choose Basic Paxos over Raft for lower downtime in "short" \(.*\)\.',
+                        data["verdicts"][0]["about"]), data["verdicts"]
+    assert "no difference of 10 % or more between Multi-Paxos and Raft" in data["verdicts"][1]["about"]
+
+
+def test_higher_throughput_wins_and_the_advice_names_purposes():
+    os.makedirs(path("own/lab/faults"))
+    write("own/lab/faults/busy-writers.fault", "scenario 2\nlength 400ms\nclients 8 keys 99 think 0\nmix put 1\n")
+    r = subprocess.run([SIM, "compare", "-e", "paxos,raft", "--trials", "6", "--no-output"], cwd=path("own"),
+                       capture_output=True, text=True)
+    expect(r, GREEN, r"throughput +Raft wins by")
+    assert re.search(r"Choose Raft over Basic Paxos for a low p99 under load \(.*\) and throughput \(", r.stdout), r.stdout
 
 
 def test_few_trials_give_no_verdict():
@@ -192,17 +203,23 @@ def test_few_trials_give_no_verdict():
 
 
 def test_every_standard_situation_has_its_numbers():
-    r = expect(sim("compare", "--situations", "--trials", "1", "--nodes", "3", "-o", path("s")), GREEN,
-               r"In 36 runs, none of [\d,]{6} acknowledged writes was lost, and none of [\d,]{6} reads was stale")
+    r = expect(sim("compare", "--situations", "--trials", "1", "--nodes", "4", "-o", path("s")), GREEN,
+               r"In 30 runs, none of [\d,]{6} acknowledged writes was lost, and none of [\d,]{6} reads was stale")
     assert "five-regions-fixed-leader keeps its 5 nodes" in r.stderr, r.stderr
     assert len(r.stdout.splitlines()) <= 24 and path("s.html") in r.stdout, r.stdout
-    data = check_page("s.html", ["no-faults", "crash-leader"])
+    assert "REAL=1" in r.stdout and "extend the papers" in r.stdout, r.stdout
+    data = check_page("s.html", ["no-faults", "busy-writers"])
     scripts = {script["name"]: script for script in data["scripts"]}
-    assert [scripts[name]["nodes"] for name in ("isolate-leader", "crash-follower")] == [3, 5]
-    expect(sim(*scripts["isolate-leader"]["engines"][2]["typical"]["replay"].split()[1:]), GREEN, "3 nodes of raft")
-    assert "crash-leader" in [row[1]["text"] for row in data["overview"]["rows"]]
+    assert [scripts[name]["nodes"] for name in ("slow-leader", "five-regions-fixed-leader")] == [4, 5]
+    expect(sim(*scripts["slow-leader"]["engines"][2]["typical"]["replay"].split()[1:]), GREEN, "4 nodes of raft")
+    assert "power-loss-of-a-follower" in [row[1]["text"] for row in data["overview"]["rows"]]
+    for cell in scripts["busy-writers"]["engines"]:
+        loads = data["answer"]["loads"][cell["engine"]]
+        assert [load["clients"] for load in loads] == [1, 4, 16, 64], loads
+        assert loads[-1]["throughput"] == cell["measures"]["throughput"]["median"], loads
+    pictured = {"crash-and-partition", "busy-writers-1", "busy-writers-4", "busy-writers-16"}
     for match in data["verdicts"]:
-        assert {row[0]["link"] for row in match["rows"]} == scripts.keys() - {"crash-and-partition"}
+        assert {row[0]["link"] for row in match["rows"]} == scripts.keys() - pictured
         assert {row[2]["text"] for row in match["rows"]} == {"too few trials"}, match["rows"]
     assert data["verdicts"][0]["rows"][0][0]["text"] == "No faults"
 
