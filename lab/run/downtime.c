@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 
 /* The calls that show whether the cluster serves, and how far the search has come in them. */
@@ -93,20 +94,25 @@ static uint64_t down_us(struct probes *p, const struct gap *gap)
     }
     uint64_t limit = limit_us(p, later);
     uint64_t longest_us = 0;
-    uint32_t used_nodes = 0; /* Both sets have a bit for each node. */
+    uint32_t used_nodes = 0; /* These three are sets of bits. */
     uint32_t overdue_nodes = 0;
+    uint64_t overdue_clients = 0;
+    STATIC_ASSERT(SCENARIO_CLIENTS_MAX <= 64, "each client has a bit");
     for (size_t i = p->oldest - u64_min(p->oldest, DOWNTIME_RECENT); i < later; i++) {
         const struct logged_call *call = &p->tried[i];
         uint64_t waited_us = unanswered_us(call, gap);
         used_nodes |= 1U << call->node;
         if (waited_us > limit) {
             overdue_nodes |= 1U << call->node;
+            overdue_clients |= UINT64_C(1) << call->client;
             longest_us = u64_max(longest_us, call->writes == p->writes ? waited_us : 0);
         }
     }
     uint32_t majority = ((uint32_t) __builtin_popcount(used_nodes) / 2) + 1;
-    uint32_t overdue = (uint32_t) __builtin_popcount(overdue_nodes);
-    return overdue >= u64_min(majority, p->scenario->clients) ? longest_us : 0;
+    bool most_nodes = (uint32_t) __builtin_popcount(overdue_nodes) >= majority;
+    bool all_clients = (uint32_t) __builtin_popcountll(overdue_clients) == p->scenario->clients;
+    bool clients_suffice = p->scenario->steps_count == 0 || p->scenario->clients < majority;
+    return most_nodes || (all_clients && clients_suffice) ? longest_us : 0;
 }
 
 struct gap *downtime_gaps(const struct record *r, size_t *ret_count)

@@ -354,6 +354,24 @@ TEST(test_measure_long_wait_is_down_time_only_at_a_majority)
     }
 }
 
+TEST(test_measure_all_clients_at_one_node_are_down_unless_a_fault_explains_it)
+{
+    for (uint32_t faults = 0; faults <= 1; faults++) {
+        struct record r;
+        begin(&r, "paxos");
+        struct scenario s = *r.scenario;
+        s.steps = &(struct scenario_step){.kind = STEP_ISOLATE, .a = 2};
+        s.steps_count = faults;
+        r.scenario = &s;
+        add_steady(&r, 0, 3000, 10);
+        for (uint32_t client = 0; client < s.clients; client++) {
+            call(&r, SCENARIO_OP_PUT, 2, 3000, 3900, CALL_ANSWERED)->client = client;
+        }
+        add_steady(&r, 4000, 10000, 10);
+        assert_near(measure(&r)->values[MEASURE_DOWN], faults == 0 ? 900.0 * MS : 0);
+    }
+}
+
 TEST(test_measure_down_time_is_the_same_at_any_rate)
 {
     static const struct {
