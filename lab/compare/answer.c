@@ -82,8 +82,8 @@ static void say_safety(const struct comparison *c, struct buf *out)
                               s.unlinearizable, checked, runs(s.checked), reads, s.lost, writes));
     } else if (s.checked > 0) {
         ERR_IGNORE(buf_printf(out,
-                              "In %s %s%s, none of %s acknowledged writes was lost, and none of %s "
-                              "reads was stale.",
+                              "In %s %s%s with %s acknowledged writes and %s reads, no read showed "
+                              "a lost write or a stale value.",
                               checked, s.failed + s.unchecked > 0 ? "other " : "", runs(s.checked),
                               writes, reads));
     } else {

@@ -111,7 +111,7 @@ def test_compare_opens_with_which_engine_wins():
             == ["", "", "", "table", "table", "chart", "table"]
         assert page.text("figcaption span") == "Basic Paxos against Raft"
         assert page.js(TABLES)[:2] == [[[cell["text"] for cell in row] for row in m["rows"]] for m in data["verdicts"]]
-        assert "acknowledged writes was lost" in page.text("main li")
+        assert "no read showed a lost write" in page.text("main li")
         assert page.text(".badge") == "12 of 12 cells as expected"
         chart, = check(page, data)
         assert chart["groups"] == [*crashes, "cut", "jump"], chart

@@ -96,7 +96,7 @@ def test_control_without_quorum_reads_is_red():
     assert "synod-sim run --scenario" in r.stdout, r.stdout
     r = expect(sim("compare", write("stale.fault", CONTROL.replace("expect red K1\n", "")),
                    "--no-output", "--trials", "2"), RED, r"raft +RED 2/2 \(K1, seed 1\)")
-    assert re.search(r"NOT SAFE: [1-6] of 6 runs", r.stdout) and "none of" not in r.stdout, r.stdout[-900:]
+    assert re.search(r"NOT SAFE: [1-6] of 6 runs", r.stdout) and "no read showed" not in r.stdout, r.stdout[-900:]
     replay = re.search(r"run --scenario \S+ --engine raft --seed 1", r.stdout).group(0).split()
     expect(sim(*replay), RED)
 
@@ -204,7 +204,7 @@ def test_few_trials_give_no_verdict():
 
 def test_every_standard_situation_has_its_numbers():
     r = expect(sim("compare", "--situations", "--trials", "1", "--nodes", "4", "-o", path("s")), GREEN,
-               r"In 30 runs, none of [\d,]{6} acknowledged writes was lost, and none of [\d,]{6} reads was stale")
+               r"In 30 runs with [\d,]{6} acknowledged writes and [\d,]{6} reads, no read showed a lost write")
     assert "five-regions-fixed-leader keeps its 5 nodes" in r.stderr, r.stderr
     assert len(r.stdout.splitlines()) <= 24 and path("s.html") in r.stdout, r.stdout
     assert "REAL=1" in r.stdout and "extend the papers" in r.stdout, r.stdout
