@@ -73,8 +73,9 @@ dev: deps
 
 # A variable that happens to be in the environment must neither delete data nor switch an engine.
 typed = $(if $(findstring command line,$(origin $1)),$($1))
+DIR_IN_DOUBT = $(if $(call typed,DIR),,$(findstring environment,$(origin DIR))$(subst $(CURDIR)/$(DIR),,$(SYNOD_CLUSTER_DIR)))
 FRESH_FLAG = $(if $(filter-out 0 1,$(call typed,FRESH)),$(error FRESH must be 1 or 0))$(if $(filter 1,$(call typed,FRESH)), \
-  $(if $(findstring environment,$(origin DIR)),$(error FRESH=1 deletes data, so give DIR on the command line too),--fresh))
+  $(if $(DIR_IN_DOUBT),$(error FRESH=1 deletes data, so give DIR on the command line too),--fresh))
 
 cluster:
 	@scripts/install-deps --only bash

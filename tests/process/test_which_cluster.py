@@ -101,7 +101,8 @@ def test_make_cluster_switches_the_engine_and_starts_over_only_on_request(sh: Sh
     sh("synod get k --fail --dir synod-data --timeout 1m; synod cluster down")
     for variable in "NODES=3", "STORE=segments":
         assert "FRESH=1" in sh.make(variable, LOCAL)
-    assert "give DIR" in sh(f"DIR=x make -snC '{ROOT}' cluster BRIEF_SUBMAKE=: FRESH=1", 2)
+    for variable in "DIR=x", "SYNOD_CLUSTER_DIR=x":
+        assert "give DIR" in sh(f"{variable} make -snC '{ROOT}' cluster BRIEF_SUBMAKE=: FRESH=1", 2)
 
     said = sh.make("FRESH=1 NODES=2 STORE=segments ENGINE=paxos")
     assert "=127.0.0.1:4000,127.0.0.1:4002\n" in said

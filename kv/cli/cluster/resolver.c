@@ -103,7 +103,7 @@ static const struct config_member *find_member(const struct cluster *c, const ch
         }
         names = text_in(c->arena, "%s %s", names, m->name);
     }
-    text_add(error, "%s has no node '%.80s'; expected host:port or the name of one of%s", c->dir,
+    text_add(error, "%s has no node '%.80s'; give the name or the address of one of%s", c->dir,
              word, names);
     return NULL;
 }
