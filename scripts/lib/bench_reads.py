@@ -19,7 +19,8 @@ from synod_cluster import Node
 Figures = dict[str, Any]
 
 TXN, WATCH = "/etcdserverpb.KV/Txn", "/etcdserverpb.Watch/Watch"
-LIST_KEYS, PAGE_KEYS, TXN_PUTS = 5_000, 500, 50
+LIST_KEYS, PAGE_KEYS = 5_000, 500
+TXN_BYTES = 50_000  # A request has to fit the first window of HTTP/2.
 LAST_VALUE = b"this is the last event"
 
 
@@ -100,8 +101,9 @@ def fill_shuffled(node: Node, keys: int, value_bytes: int) -> None:
     """Puts each key once. Objects are seldom written in the order of their names."""
     rng = random.Random(1)
     order, value = rng.sample(range(keys), keys), field(2, rng.randbytes(value_bytes))
-    for at in range(0, keys, TXN_PUTS):
-        puts = (field(2, field(2, field(1, key(number)) + value)) for number in order[at : at + TXN_PUTS])
+    count = TXN_BYTES // value_bytes
+    for at in range(0, keys, count):
+        puts = (field(2, field(2, field(1, key(number)) + value)) for number in order[at : at + count])
         assert ask(node, TXN, b"".join(puts)), "a transaction has failed"
 
 
