@@ -59,7 +59,7 @@ bench:
 	@$(MAKE) --no-print-directory deps
 	@$(SUBMAKE) $(PROGRAMS) $(SHIM)
 	@SYNOD=$(BIN)/synod SYNOD_SIM=$(BIN)/synod-sim SYNOD_BENCH=$(BIN)/synod-bench scripts/bench \
-	  $(if $(ALL),all,--seconds 3 --rounds 3 --objects 30000) $(if $(BASE),--base '$(BASE)')
+	  $(if $(ALL),all,--seconds 2 --rounds 3 --objects 24000) $(if $(BASE),--base '$(BASE)') $(BENCH_FLAGS)
 
 # Reproduces published experiments.
 figures:
