@@ -33,6 +33,7 @@ struct logged_call {
     uint8_t kind;    /* enum scenario_op_kind */
     uint8_t outcome; /* enum call_outcome */
     bool writes;
+    bool expired;   /* the log has refused its session, which shows no outage */
     bool retried;   /* another call went on with its operation */
     bool uncertain; /* its operation is a write that may have been applied without an answer */
 };

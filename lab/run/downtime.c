@@ -42,7 +42,7 @@ static void collect(struct probes *p, const struct call_log *log)
     p->answered = xcalloc(log->count + 1, sizeof *p->answered);
     for (size_t i = 0; i < log->count; i++) {
         const struct logged_call *call = &log->calls[i];
-        if (call->kind == SCENARIO_OP_LOCAL || call->outcome == CALL_ABANDONED) {
+        if (call->kind == SCENARIO_OP_LOCAL || call->outcome == CALL_ABANDONED || call->expired) {
             continue;
         }
         p->tried[p->tried_count++] = *call;

@@ -183,6 +183,7 @@ struct world {
 /* How much of an unmanaged store's history a run has seen. Sets have the bit 1 << (node - 1). */
 struct run_coverage {
     bool read_back; /* Every key was read at the end. */
+    bool revoked;   /* The revoke of a lease was answered. */
     struct ledger_totals totals;
     uint64_t resumes;   /* This many watches have delivered events after they were resumed. */
     uint32_t unwatched; /* These nodes have delivered no event. */

@@ -581,6 +581,9 @@ void run_answered(struct run *r, uint32_t client, const struct run_answer *answe
     }
     if (answer->err != OK) {
         log_end(r, c, answer->err == ERR_TIMEOUT ? CALL_TIMED_OUT : CALL_REFUSED);
+        if (is_logged(r, c)) {
+            call_log_newest(r->hooks->calls, c->id)->expired = answer->err == ERR_SESSION_EXPIRED;
+        }
         over_badly(r, c, answer->err, answer->text);
         return;
     }

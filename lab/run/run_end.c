@@ -116,6 +116,9 @@ struct run_coverage run_conclude(struct run *r)
     struct run_coverage coverage = {.read_back = r->phase >= PHASE_DRAIN,
                                     .totals = ledger_audit(r->ledger.checker)};
     run_streams_cover(r, &coverage);
+    for (uint32_t i = 0; i < r->scenario->holders; i++) {
+        coverage.revoked = coverage.revoked || r->holders[i].has_revoked;
+    }
     return coverage;
 }
 

@@ -194,6 +194,7 @@ struct run_stream {
         uint64_t heard_us;  /* The stream was last opened, got events or was owed none then. */
         int64_t heard_id;   /* This is `ids` as of the last event. */
         uint64_t resumes;   /* See struct run_coverage. */
+        bool midway;        /* The stream was opened after the first revision. */
         bool compacted;     /* A compaction has hidden events. */
         bool last_try;      /* The stream was opened in PHASE_DRAIN, and has not advanced since. */
         bool done, current; /* The run waits no longer; the stream had caught up by then. */
@@ -226,6 +227,7 @@ struct run_holder {
     uint64_t sent_us;          /* by the fastest clock */
     uint64_t sent_well_us;     /* run_well_us at that moment */
     bool overdue;              /* the call began when all leases had to be gone */
+    bool has_revoked;          /* in an unmanaged run, one of its revokes was answered */
     bool none_listed;          /* PHASE_DRAIN: it has seen that no lease is left, */
     bool done;                 /* and then that no key is */
 };

@@ -183,6 +183,7 @@ static void take_revoke(struct run *r, struct run_holder *h,
 {
     const struct ledger_witness who = {"the answer to a revoke", "K6"};
     int64_t revision = response->header == NULL ? 0 : response->header->revision;
+    h->has_revoked = true;
     for (uint32_t k = 0; k < HOLDER_KEYS; k++) {
         const struct run_key key = {KEY_LEASED, h->number * HOLDER_KEYS + k};
         if (h->lease.attached[k] != 0 && run_ledger_has(r, revision, who.name)) {

@@ -225,7 +225,7 @@ static void take_unmanaged(struct run *r, struct run_stream *s, const Api__Watch
     }
     take(r, w, response);
     if (response->n_events > 0) {
-        s->follow.resumes += s->follow.heard_id != 0 && s->follow.heard_id != s->ids;
+        s->follow.resumes += s->follow.midway && s->follow.heard_id != s->ids;
         s->follow.heard_id = s->ids;
         s->follow.heard_us = run_now(r);
         s->follow.last_try = false;
@@ -406,6 +406,7 @@ static void reopen(struct run *r, struct run_stream *s, bool roams)
     }
     s->node = roams ? run_any_node(r, &s->rng) : s->number + 1;
     s->follow.heard_us = run_now(r);
+    s->follow.midway = start > r->world->origin + 1;
     s->follow.last_try = r->phase == PHASE_DRAIN;
     r->world->ops->watch(r->world, s->number, s->node, s->caller);
     create(r, s, w);

@@ -321,7 +321,8 @@ static void remove_keys(struct verify *v)
 const char *verify_kind_name(enum verify_kind kind)
 {
     static const char *const names[VERIFY_KINDS] = {"put", "get", "compare-and-swap",
-                                                    "transaction with two writes"};
+                                                    "transaction with two writes",
+                                                    "read-only transaction"};
     return names[kind];
 }
 
@@ -330,7 +331,8 @@ static void count_operations(struct verify_result *r)
     for (uint32_t i = 0; i < history_count(r->history); i++) {
         const struct history_op *op = history_get(r->history, i);
         bool changes = op->kind == HIST_TXN ? op->writes_count > 0 : op->kind != HIST_GET;
-        enum verify_kind kind = !changes               ? VERIFY_GET
+        enum verify_kind kind = op->kind == HIST_GET   ? VERIFY_GET
+                                : !changes             ? VERIFY_READ_TXN
                                 : op->kind == HIST_PUT ? VERIFY_PUT
                                 : op->kind == HIST_TXN ? VERIFY_TXN
                                                        : VERIFY_CAS;

@@ -38,7 +38,7 @@ struct verify_options {
 enum verify_verdict { VERIFY_GREEN, VERIFY_RED, VERIFY_UNDECIDED };
 
 /* The kinds of key calls. Deletes are not listed, because target_open has had one answered. */
-enum verify_kind { VERIFY_PUT, VERIFY_GET, VERIFY_CAS, VERIFY_TXN, VERIFY_KINDS };
+enum verify_kind { VERIFY_PUT, VERIFY_GET, VERIFY_CAS, VERIFY_TXN, VERIFY_READ_TXN, VERIFY_KINDS };
 
 const char *verify_kind_name(enum verify_kind kind);
 

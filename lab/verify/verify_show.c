@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "lab/page/plot.h"
 
-enum { LINES_MAX = 16, LINE_SIZE = 1024, POINTS_MAX = 600, MARKS_MAX = 40, NAME_SIZE = 96 };
+enum { LINES_MAX = 24, LINE_SIZE = 1024, POINTS_MAX = 600, MARKS_MAX = 40, NAME_SIZE = 96 };
 
 static const struct {
     const char *word, *tone;
@@ -59,6 +59,12 @@ static void say_coverage(struct summary *s, const struct verify_result *r, const
             "Watches: %" PRIu64 " events came in order and matched the answers; %" PRIu64
             " %s resumed.",
             events, c->resumes, c->resumes == 1 ? "watch" : "watches");
+    }
+    if (events > 0 && c->resumes == 0) {
+        say(s, "Not checked: resuming, because no resumed watch delivered an event.");
+    }
+    if (!c->revoked) {
+        say(s, "Not checked: revokes, because none was answered.");
     }
     if (c->totals.leases > 0) {
         say(s, "Leases: %" PRIu64 " ended, each with all its keys at once.", c->totals.leases);

@@ -354,6 +354,19 @@ TEST(test_measure_long_wait_is_down_time_only_at_a_majority)
     }
 }
 
+TEST(test_measure_expired_session_does_not_make_a_node_overdue)
+{
+    for (uint32_t expired = 0; expired <= 1; expired++) {
+        struct record r;
+        begin(&r, "raft");
+        add_steady(&r, 0, 3000, 10);
+        put(&r, 2, 3000, 4000, CALL_TIMED_OUT);
+        call(&r, SCENARIO_OP_PUT, 3, 3100, 3105, CALL_REFUSED)->expired = expired;
+        add_steady(&r, 4000, 10000, 10);
+        assert_near(measure(&r)->values[MEASURE_DOWN], expired ? 0 : 1010 * MS);
+    }
+}
+
 TEST(test_measure_all_clients_at_one_node_are_down_unless_a_fault_explains_it)
 {
     for (uint32_t faults = 0; faults <= 1; faults++) {

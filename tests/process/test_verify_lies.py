@@ -217,6 +217,26 @@ class NoTransactions(Liar):
             raise RefusalError(UNIMPLEMENTED)
 
 
+class NoReadOnlyTransactions(Liar):
+    def lie(self, method: str, request: Message) -> None:
+        if method == "KV/Txn" and 1 not in request and get(request, 2, 1):
+            raise RefusalError(UNIMPLEMENTED)
+
+
+class NoResumesOrRevokes(Liar):
+    first = 0
+
+    def lie(self, method: str, _request: Message) -> None:
+        if "Revoke" in method:
+            raise RefusalError(UNIMPLEMENTED)
+
+    def watch(self, request: Message) -> Iterator[Message]:
+        self.first = self.first or get(request, 1, 3)
+        if get(request, 1, 3) != self.first:
+            raise RefusalError(UNIMPLEMENTED)
+        return super().watch(request)
+
+
 class OtherWriterAndLostAnswers(Liar):
     def lie(self, method: str, request: Message) -> None:
         if self.calls % 20 == 0 and method in ("KV/Put", "KV/Txn"):
@@ -243,6 +263,8 @@ class CompactionBeforeWatches(Liar):
         (OtherWriterAndLostAnswers, GREEN, ["Lost writes: none of", "Watches: [1-9]", "Leases: [1-9]"]),
         (NoWatchesOrLeases, GREEN, ["Not checked: watches.* node 1", "Not checked: leases", "not checked for [1-9]"]),
         (CompactionBeforeWatches, GREEN, ["Not checked: events that a compaction", "not checked for [1-9]"]),
+        (NoResumesOrRevokes, GREEN, ["Not checked: resuming", "Not checked: revokes"]),
+        (NoReadOnlyTransactions, UNDECIDED, ["No verdict: no read-only transaction was ever answered"]),
         (NoTransactions, UNDECIDED, ["No verdict: no compare-and-swap was ever answered"]),
     ],
     ids=lambda value: getattr(value, "__name__", ""),
