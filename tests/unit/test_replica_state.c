@@ -277,11 +277,10 @@ TEST(test_replica_applying_waits_for_values)
     assert_null(node_answer(12));
     assert_int_equal(node_status().applied, applied);
     node_fetch_done();
-    node_turn(); /* The entry that has waited ends its turn, so the read comes before the put. */
     assert_int_equal(node_status().applied, applied + 2);
     assert_string_equal(node_answer(10), "txn then {\nput rev=4\n} rev=4");
     assert_string_equal(node_answer(11), "put rev=5");
-    assert_string_equal(node_answer(12), "range count=0 more=0 rev=4");
+    assert_string_equal(node_answer(12), "range count=1 more=0 [c=3 c=5 m=5 v=1 l=0] rev=5");
 }
 
 #define SWAP_OF(key, from)                                                                         \

@@ -196,7 +196,8 @@ static int entry_commands(struct applier *a)
         if (err == ERR_AGAIN) {
             context_mark(a->ctx, MARK_REPLICA_APPLY_WANTS_ROWS);
             fetch_wanted(a, cursor);
-            a->paused = true;
+            /* If every entry waits for rows, one is always open, and no flush could begin. */
+            a->paused = a->paused || flusher_is_due(a->flusher);
         }
         if (err != OK) {
             return err;

@@ -36,7 +36,7 @@ struct applier {
     struct batch *batch; /* this node's batch with that value, or NULL */
     size_t cursor;       /* where its next command begins */
     uint32_t position;   /* the number of that command */
-    bool paused;         /* it has waited for rows, or been too much work for one turn */
+    bool paused;         /* it has been too much work for one turn, or holds up a flush */
     uint64_t epoch;      /* its epoch; between two entries, that of the last one */
 
     /* Entries that are no longer in memory are loaded from the log store. */

@@ -48,6 +48,13 @@ void flusher_release(struct flusher *f)
     }
 }
 
+bool flusher_is_due(const struct flusher *f)
+{
+    const struct state_pending pending = state_pending(f->ctx->state);
+    return f->ctx->now_us >= f->due_us || pending.operations >= operations_due(f) ||
+           pending.bytes >= bytes_due(f);
+}
+
 void flusher_run(struct flusher *f, struct flush_facts facts)
 {
     const struct context *ctx = f->ctx;
@@ -61,8 +68,7 @@ void flusher_run(struct flusher *f, struct flush_facts facts)
     if (f->due_us == UINT64_MAX) {
         f->due_us = ctx->now_us + o->flush_us;
     }
-    bool due = facts.awaited || ctx->now_us >= f->due_us ||
-               pending.operations >= operations_due(f) || pending.bytes >= bytes_due(f);
+    bool due = facts.awaited || flusher_is_due(f);
     /* A view that is being opened is labelled with `pos`, so the database must stay there. */
     bool frozen = f->output->opens_in_flight > 0 || context_switching(ctx);
     if (!due || frozen || f->flushing || facts.entry_open || applied > log_stable(ctx->log)) {

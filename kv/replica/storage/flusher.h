@@ -44,5 +44,7 @@ void flusher_done(struct flusher *f, struct state_flush *flush, int err);
 /* Whether a flush is long overdue because this node's log lags, so that applying must pause. That
  * is rare, because a flush usually finds its moment right after a write of the log. */
 bool flusher_starves(const struct flusher *f);
+/* Whether the changes are old or large enough for a flush. */
+bool flusher_is_due(const struct flusher *f);
 
 #endif
