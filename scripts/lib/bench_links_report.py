@@ -18,6 +18,18 @@ def troubles(run: Figures) -> str:
     return "".join(f", {words}: {run[name]:,.0f}" for name, words in TROUBLES.items() if run.get(name))
 
 
+def typical(rounds: list[Figures]) -> Figures:
+    """Returns the medians of the rounds, but the worst count of each trouble."""
+    figures = {}
+    for name, first in rounds[0].items():
+        values = [run[name] for run in rounds]
+        if name in ("elections", "disconnects", "failures"):
+            figures[name] = max(values)
+        elif isinstance(first, (int, float)):
+            figures[name] = min(values) if name == "recovered" else statistics.median(values)
+    return figures
+
+
 class LinksReport:
     def __init__(self, runs: Runs, judged: bool) -> None:
         """If `judged` is false, the tables have only the results, without targets and verdicts."""
@@ -69,7 +81,7 @@ class LinksReport:
         def cell(work: str, system: str) -> str:
             if system not in self.runs[work]:
                 return ""
-            text, met = judge(work, system, self.runs[work][system][-1])
+            text, met = judge(work, system, typical(self.runs[work][system]))
             if not self.judged or met is None or system == "etcd" or "@" in system:
                 return text
             return f"{text}: {'met' if met else 'missed'}"

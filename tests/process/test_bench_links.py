@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from bench_links_report import LinksReport
+from bench_links_report import LinksReport, typical
 from synod_cluster import ROOT, Skip
 
 
@@ -85,3 +85,8 @@ def test_loopback_is_judged_by_the_baseline():
     systems = {"raft": run(100, 10), "raft@old": run(100, 10), "paxos": run(100, 11), "paxos@old": run(100, 10)}
     row = cells({"loopback: puts": systems})[0]
     assert row[0].endswith("(1.00 x): met") and row[2].endswith("(1.10 x): missed"), row
+
+
+def test_a_cell_shows_the_median_round_but_hides_no_trouble():
+    rounds = [{"share": share, "elections": share // 9, "recovered": share < 9} for share in (2, 9, 1)]
+    assert typical(rounds) == {"share": 2, "elections": 1, "recovered": False}
