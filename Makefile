@@ -1,7 +1,7 @@
 # Synod. GNU make; everything is built below build/. Each job has a file in mk/.
 #
 #   make help        what there is
-#   BUILD=release    (default) -O2 -g; programs at build/synod, build/synod-bench, build/synod-sim
+#   BUILD=release    (default) -O2 -g1; programs at build/synod, build/synod-bench, build/synod-sim
 #   BUILD=debug      -O0 -g3; everything below build/debug/
 #   BUILD=asan       address and undefined behaviour sanitizers; everything below build/asan/
 #   BUILD=tsan       thread sanitizer; everything below build/tsan/

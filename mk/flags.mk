@@ -13,7 +13,8 @@ HARDENING ?= $(strip -fstack-protector-strong -fstack-clash-protection \
   $(if $(call defines,__aarch64__),-mbranch-protection=standard) \
   $(if $(call defines,__OPTIMIZE__),$(if $(call defines,_FORTIFY_SOURCE),,-D_FORTIFY_SOURCE=2)))
 
-CFLAGS_release := -O2 -g -fPIE $(HARDENING)
+# Line numbers are enough for a backtrace, and save an eighth of the build time. CFLAGS=-g adds variables.
+CFLAGS_release := -O2 -g1 -fPIE $(HARDENING)
 CFLAGS_debug := -O0 -g3
 CFLAGS_asan := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=undefined \
                -fno-omit-frame-pointer
