@@ -100,7 +100,7 @@ ROWS = (
 )
 # The README's table has these rates. Reads don't use the log, so they have no work on LevelDB.
 HEADLINES = (
-    ("puts of 256 bytes", "put on segments", "put on leveldb"),
+    ("puts of 256 bytes, with a full log", "put on segments", "put on leveldb"),
     ("puts of 12 kB", "fill on segments", "fill on leveldb"),
     ("linearizable gets of 256 bytes", "get", None),
     ("random gets of 12 kB", "objects: get", None),
@@ -237,7 +237,8 @@ class Report:
     def loops(self):
         """What a call costs the busiest event loop, and the rate at which that loop would fill a core."""
         systems = [s for s in self.systems if s not in ("etcd", self.base)]
-        rows = [[title, *(", ".join(filter(None, (self.text(work, s, f) for f in (LOOP_CPU, CEILING)))) for s in systems)]
+        rows = [[title, *(", ".join(filter(None, (self.text_with_spread(work, s, f) for f in (LOOP_CPU, CEILING))))
+                          for s in systems)]
                 for work, title in LOOP_WORKS.items()]
         return table("The event loop", ["busiest event loop: CPU per call, ceiling", *systems],
                      [row for row in rows if any(row[1:])])
