@@ -177,7 +177,8 @@ def test_script_replaces_only_the_results_of_the_performance_page(tmp_path):
     status, text = written_into(original)
     before, tables, after = re.split(r"<!-- \w+ of the results -->", text)
     assert status == 0 and [before, after] == re.split(r"<!-- \w+ of the results -->", original)[::2]
-    assert "| 100/s ±0% | 400/s ±0%, 4.00 x |" in tables and "| 20.0 µs, 50,000/s |" in tables and "backup" not in tables
+    assert "| 100/s ±0% | 400/s ±0%, 4.00 x |" in tables and "| 20.0 µs ±0%, 50,000/s ±0% |" in tables
+    assert "backup" not in tables
     assert written_into("Another page.\n") == (1, "Another page.\n")
 
 
