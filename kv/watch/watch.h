@@ -27,7 +27,7 @@ enum { WATCH_ID_NONE = -1 };
 
 struct watch_options {
     uint32_t watchers_max;   /* a watcher counts once more for each 256 bytes of its keys */
-    size_t stream_bytes_max; /* a stream that has queued so much takes no further revision */
+    size_t stream_bytes_max; /* a stream that has queued so much takes nothing in later turns */
     size_t bytes_max;        /* while all streams have queued more, each may queue a 32nd only */
     size_t fragment_bytes;   /* of events in one response, for watchers that allow fragments */
     uint64_t progress_us;    /* interval of progress notifications */

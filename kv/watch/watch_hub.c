@@ -260,6 +260,7 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
     ASSERT(state_revision(s) >= hub->revision);
     hub->revision = state_revision(s);
     hub->now_us = now_us;
+    hub->turn++;
     hub->step = history_step(s);
     judge_some(hub, s);
     if (hub->cohorts_count > 0 && hub->cohorts[0]->next < history_floor(s)) {

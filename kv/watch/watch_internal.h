@@ -134,6 +134,7 @@ struct watch_stream {
     size_t bytes;           /* queued since it was empty last */
     bool full;              /* decided once for a revision, which is atomic */
     uint64_t revision_seen; /* hub.revisions at that time */
+    uint64_t room_turn;     /* the last hub.turn in which it was within its limit */
     struct series **held;   /* those in `bytes`, a reference each; queues and `taken` borrow them */
     uint32_t held_count, held_capacity;
 
@@ -187,6 +188,7 @@ struct watch_hub {
     struct watch_options options;
     struct rng rng;
     uint64_t now_us;
+    uint64_t turn;           /* counts the calls of watch_hub_run */
     int64_t revision;        /* of the state, at the last run */
     bool busy;               /* a request came since, or watchers remain to be judged */
     uint32_t step;           /* how many watchers a turn judges, or takes out of a cohort */

@@ -14,6 +14,7 @@ enum {
     HUB_REFUSALS_MAX = 65536,    /* of all; beyond, a stream may have one */
     RESPONSE_BYTES = 128 * 1024, /* a response of this size takes no further revision */
     SCARCE_SHARE = 32,           /* see bytes_max */
+    BURST_SHARE = 8,             /* see stream_has_room */
     OVERDRAFT = 4,               /* see watch_hub_overdrawn */
     ARRAYS_KEEP = 64,            /* elements; an empty stream gives back more */
 };
@@ -72,14 +73,27 @@ void watcher_ready(struct watcher *w)
     link_node(&w->stream->hub->ready, &w->stream->announce);
 }
 
+/* Nothing is sent during a turn, so even the fastest client's buffer can fill in one. Parking its
+ * watchers would waste the rows that were read for them. So a stream that had room in this turn
+ * takes the rest of it too, while all streams together hold little. */
+static bool stream_has_room(struct watch_stream *stream)
+{
+    const struct watch_hub *hub = stream->hub;
+    size_t share = hub->bytes > hub->options.bytes_max ? SCARCE_SHARE : 1;
+    if (stream->bytes <= hub->options.stream_bytes_max / share) {
+        stream->room_turn = hub->turn;
+        return true;
+    }
+    return stream->room_turn == hub->turn && hub->bytes < hub->options.bytes_max / BURST_SHARE;
+}
+
 void watcher_offer(struct watcher *w, struct slice slice)
 {
     struct watch_stream *stream = w->stream;
     struct watch_hub *hub = stream->hub;
     if (stream->revision_seen != hub->revisions) {
-        size_t share = hub->bytes > hub->options.bytes_max ? SCARCE_SHARE : 1;
         stream->revision_seen = hub->revisions;
-        stream->full = stream->bytes > hub->options.stream_bytes_max / share;
+        stream->full = !stream_has_room(stream);
     }
     if (stream->full) {
         cohort_leave(w);

@@ -29,24 +29,34 @@ static uint64_t now_us;
 #define SAY(...) (at += sprintf(at, __VA_ARGS__))
 #define TEXT(field) (int) (field).len, (const char *) (field).data
 
-static int setup(void **state)
+static void hub_open(size_t bytes_max)
 {
     hub = watch_hub_new(&(struct watch_options){.watchers_max = 100,
                                                 .stream_bytes_max = 1000,
-                                                .bytes_max = 5000,
+                                                .bytes_max = bytes_max,
                                                 .fragment_bytes = 20,
                                                 .progress_us = PROGRESS_US});
     stream = watch_stream_new(hub, &stream);
     other = watch_stream_new(hub, &other);
+}
+
+static void hub_close(void)
+{
+    watch_stream_free(stream);
+    watch_stream_free(other);
+    watch_hub_free(hub);
+}
+
+static int setup(void **state)
+{
+    hub_open(5000);
     now_us = 0;
     return test_state_setup(state);
 }
 
 static int teardown(void **state)
 {
-    watch_stream_free(stream);
-    watch_stream_free(other);
-    watch_hub_free(hub);
+    hub_close();
     return test_state_teardown(state);
 }
 
@@ -258,6 +268,24 @@ TEST(test_watch_full_stream_holds_back_only_itself)
     EXPECT("[0@1 created][0@3 a+2 a+3]");
     assert_int_equal(watch_hub_deadline(hub), 0);
     EXPECT("[0@5 a+4 a+5][-1@5]");
+}
+
+TEST(test_watch_stream_with_room_takes_a_whole_turn_while_memory_is_plentiful)
+{
+    hub_close();
+    hub_open(80000);
+    WATCH("a");
+    EXPECT("[0@1 created]");
+    for (uint32_t i = 0; i < 3; i++) {
+        put("a", filler(2000));
+    }
+    run();
+    for (uint32_t i = 0; i < 6; i++) {
+        put("a", filler(2000));
+    }
+    EXPECT("[0@4 a+2 a+3 a+4]");         /* In the second turn, it had no room to begin with. */
+    EXPECT("[0@9 a+5 a+6 a+7 a+8 a+9]"); /* These fill an eighth of the hub's memory. */
+    EXPECT("[0@10 a+10]");
 }
 
 TEST(test_watch_full_stream_wastes_few_reads)
