@@ -256,8 +256,8 @@ static void on_receive(struct observer *o, struct obs_node *n, const struct trac
     if (e->message == MSG_REPLICA_READ) {
         n->readers[e->from] = e->ctx;
     } else if (e->message == MSG_REPLICA_READ_REPLY && !is_voter(n) &&
-               n->crossing == CROSSING_NONE) {
-        observer_read_point(n, e);
+               (n->crossing == CROSSING_NONE || e->index < n->era->end)) {
+        observer_read_point(n, e); /* C5 voids only an index at or above the end. */
     }
 }
 
