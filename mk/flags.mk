@@ -7,6 +7,10 @@ defines = $(filter $1,$(PREDEFINED))
 # A text as one word for the shell, even if it holds quotes.
 quoted = '$(subst ','\'',$1)'
 
+# Writes the output of a command to the target, but only if it differs. cmp may stop reading early,
+# which is a write error where SIGPIPE is ignored.
+write_if_changed = $1 2>/dev/null | cmp -s - $@ || $1 > $@
+
 # CFLAGS and LDFLAGS come later on the command line, so a packager's flags win over these.
 HARDENING ?= $(strip -fstack-protector-strong -fstack-clash-protection \
   $(if $(call defines,__x86_64__),-fcf-protection) \

@@ -42,7 +42,7 @@ COMMIT = $(if $(wildcard .git),$(shell git describe --always --dirty --abbrev=12
 $(OBJ)/lab/main.o: $(OUT)/commit
 $(OUT)/commit: FORCE
 	@mkdir -p $(@D)
-	@commit='$(COMMIT)'; echo "$$commit" | cmp -s - $@ || echo "$$commit" > $@
+	@commit='$(COMMIT)'; $(call write_if_changed,echo "$$commit")
 
 # The standard situations, or ALL scripts, on every engine. Real processes run in real time.
 TRIALS ?= $(if $(ON_PROCESSES),1,$(if $(ALL),6,20))

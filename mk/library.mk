@@ -18,7 +18,7 @@ library: $(LIB)/$(LIB_NAME).so.$(VERSION) $(LIB)/$(LIB_NAME).a $(LIB_HEADERS)
 
 $(LIB)/flags: FORCE
 	@mkdir -p $(@D)
-	@echo $(call quoted,$(CC) $(LIB_FLAGS) $(LDFLAGS)) | cmp -s - $@ || echo $(call quoted,$(CC) $(LIB_FLAGS) $(LDFLAGS)) > $@
+	@$(call write_if_changed,echo $(call quoted,$(CC) $(LIB_FLAGS) $(LDFLAGS)))
 
 $(LIB)/obj/%.o: %.c $(LIB)/flags
 	@mkdir -p $(@D)

@@ -44,7 +44,7 @@ $(GEN)/play/lessons.json: scripts/lib/lessons.py docs/learn/from-paxos-to-raft.m
 
 $(WASM)/flags: FORCE
 	@mkdir -p $(@D)
-	@echo '$(WASM_CC) $(WASM_FLAGS)' | cmp -s - $@ || { \
+	@echo '$(WASM_CC) $(WASM_FLAGS)' 2>/dev/null | cmp -s - $@ || { \
 	  echo 'int main(void) { return 0; }' | $(WASM_CC) $(WASM_FLAGS) -include stdio.h -x c -o $@.wasm - || { \
 	    echo '$(WASM_CC) cannot build WebAssembly. Choose another clang with WASM_CC=, or run: scripts/install-deps $(WASM_PACKAGES)' >&2; \
 	    exit 1; }; \

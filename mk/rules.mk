@@ -19,8 +19,7 @@ $(OUT)/flags $(GEN_C) $(GEN_H) compile_commands.json: | $(OUT)/packages
 # Holds the compiler and its flags; newer than the objects only if they changed.
 $(OUT)/flags: FORCE
 	@mkdir -p $(@D)
-	@echo $(call quoted,$(CC) $(COMMON_FLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS)) | cmp -s - $@ || \
-	  echo $(call quoted,$(CC) $(COMMON_FLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS)) > $@
+	@$(call write_if_changed,echo $(call quoted,$(CC) $(COMMON_FLAGS) $(WARNINGS) $(CPPFLAGS) $(CFLAGS)))
 
 $(OBJ)/%.o: %.c $(OUT)/flags | $(GEN_H)
 	@mkdir -p $(@D)
@@ -36,7 +35,7 @@ OBJ_lab += $(patsubst %,$(OBJ)/gen/embed/%.o,$(filter-out live_%,$(EMBEDDED)))
 $(foreach e,$(EMBEDDED),$(eval $(GEN)/embed/$e.txt: $(EMBED_$e)))
 $(GEN)/embed/%.txt: FORCE
 	@mkdir -p $(@D)
-	@cat /dev/null $(EMBED_$*) | cmp -s - $@ || cat /dev/null $(EMBED_$*) > $@
+	@$(call write_if_changed,cat /dev/null $(EMBED_$*))
 
 $(GEN)/embed/%.c: $(GEN)/embed/%.txt
 	@{ echo 'const char $*[] = ""'; od -An -v -to1 $< | sed 's/ /\\/g; s/.*/"&"/'; echo ';'; } > $@
@@ -51,7 +50,7 @@ $(OBJ)/gen/%.o: $(GEN)/%.c $(OUT)/flags | $(GEN_H)
 define library_rules
 $(OUT)/lib$1.list: FORCE
 	@mkdir -p $$(@D)
-	@echo '$$(OBJ_$1)' | cmp -s - $$@ || echo '$$(OBJ_$1)' > $$@
+	@$$(call write_if_changed,echo '$$(OBJ_$1)')
 $(OUT)/lib$1.a: $$(OBJ_$1) $(OUT)/lib$1.list
 	@echo '  AR    $$@'
 	@rm -f $$@
