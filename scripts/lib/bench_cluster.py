@@ -15,6 +15,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from load import BENCH
@@ -184,10 +185,19 @@ class System(Cluster):
         return max(int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{n.pid}/status").read_text())[1]) * 1024
                    for n in self.nodes.values())
 
-    def diary_lines(self, pattern):
-        """For each node, how often the LevelDBs of its state have written this into their LOG."""
-        return [sum(len(re.findall(pattern, path.read_text())) for path in Path(n.data_dir).glob("state*/**/LOG"))
-                for n in self.nodes.values()]
+    def diary_counter(self, pattern: str) -> Callable[[], int]:
+        """Returns a function that tells how often every node's state has since written this into a LOG of LevelDB.
+        It remembers the lines that it has seen, because a snapshot replaces those files."""
+        seen: dict[str, set[str]] = {node.data_dir: set() for node in self.nodes.values()}
+
+        def totals() -> list[int]:
+            for folder, lines in seen.items():
+                with contextlib.suppress(FileNotFoundError):
+                    for path in Path(folder).glob("state*/**/LOG"):
+                        lines.update(re.findall(f"^.*?{pattern}", path.read_text(), re.M))  # with its timestamp
+            return [len(lines) for lines in seen.values()]
+        before = totals()
+        return lambda: min(now - then for now, then in zip(totals(), before))
 
 
 def has_begun(process: subprocess.Popen[bytes]) -> bool:

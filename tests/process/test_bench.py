@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from bench_cluster import System
 from commands import intercept, relay
 from console import CLUSTER, blocks, console
 from load import BENCH
@@ -132,7 +133,7 @@ def test_script_prints_its_rows(words="put get one idle limits", last=""):
         assert "| work | must | aim |" in judged and re.search(r"%: (\*\*missed|must met|aim met)", judged), judged
         assert json.loads(Path(folder, "bench.json").read_text())["runs"]["get"]["multipaxos"][0]["done"]
         put_run = json.loads(Path(folder, "bench.json").read_text())["runs"]["put"]["multipaxos"][0]
-        if put_run["done"] and os.path.exists("/proc/self/schedstat"):
+        if put_run["done"] and not put_run["moved"] and os.path.exists("/proc/self/schedstat"):
             assert 0 < put_run["loop_cpu_us_per_op"] < put_run["server_cpu_us_per_op"], put_run
 
 
@@ -204,6 +205,18 @@ def test_script_prints_all_that_it_has():
     test_script_prints_its_rows("rows keys values nodes clients latency limits --set limits.log_keep_bytes=1MiB "
                                 "--set storage.state_write_buffer_bytes=1MiB",
                                 "multipaxos, probe, snapshot: a node took")
+
+
+def test_probe_counts_compactions_from_before_a_snapshot():
+    with System("raft", None, 1, {}) as c:
+        log = Path(c[1].data_dir, "state/LOG")
+        log.parent.mkdir(parents=True)
+        log.write_text("10:00:01 Compacted 4 files\n10:00:02 Compacted 4 files\n")
+        count = c.diary_counter("Compacted ")
+        log.write_text(log.read_text() + "10:00:03 Compacting 4 files\n10:00:04 Compacted 4 files\n")
+        assert count() == 1
+        log.write_text("10:00:05 Compacted 4 files\n")
+        assert count() == 2
 
 
 def runs_in(cmdline, folder):
