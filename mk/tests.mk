@@ -81,11 +81,12 @@ test-new-libraries: test-deps
 	@SYNOD=$(BIN)/synod scripts/with-new-libraries scripts/run-tests --build $(BUILD) $(NETWORK_TESTS)
 
 # What CI has no time for. A pass with other settings, or in a dry run, does not count for a later run.
+# The parts that search come first: they are the likeliest to call for a fix, which restarts all parts.
 release-check: export ALLOWED_SKIPS := tests/allowed-skips
 release-check: export SETTINGS = $(filter-out -j% --jobserver%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
 release-check:
 	@scripts/install-deps fish strace valgrind zsh
-	@+scripts/release-check mutants asan-test tsan-test test-long portability fuzz fresh-seeds fresh-search
+	@+scripts/release-check fresh-seeds fresh-search fuzz mutants asan-test tsan-test test-long portability
 
 FRESH_SEED ?= $(shell date +%s)000
 fresh-seeds:
