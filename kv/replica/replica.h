@@ -187,7 +187,7 @@ enum formation_phase replica_phase(const struct replica *r);
  * Errors: ERR_TOO_MANY_REQUESTS (calls_max, call_bytes_max, apply_lag_max),
  * ERR_NOT_BEGUN (the founding members have not all met),
  * ERR_CONTESTED (another member has another state, and no majority has decided: state_check.h),
- * ERR_DISK_HANGS (disk_status.refusing),
+ * ERR_DISK_HANGS (disk_status.refusing), ERR_STOPPED (the replica has met a fatal error),
  * ERR_NO_SPACE_QUOTA (a write without a session that NOSPACE refuses),
  * ERR_TOO_LARGE (a delete without a session for which a member lacks the memory),
  * ERR_FORMAT_OLD (a write without a session whose tag is of a later format than the cluster's),

@@ -443,6 +443,7 @@ bool run_unavailable(int err)
     switch (err) {
     case ERR_NOT_BEGUN:
     case ERR_DISK_HANGS:
+    case ERR_STOPPED:
     case ERR_UNREADABLE:
     case ERR_TIMEOUT:
     case ERR_NO_LEADER:

@@ -73,7 +73,7 @@ TEST(test_replica_that_forgot_writes_is_stale)
     assert_int_equal(receive((struct envelope){.to_seen = told() + 1}), ERR_STALE);
     assert_int_equal(node.engine.stepped_count, 1); /* it was not even looked at */
     assert_int_equal(replica_take(node.replica, &out), ERR_STALE);
-    assert_int_equal(node_put(1, "a", "1"), ERR_STALE);
+    assert_int_equal(node_put(1, "a", "1"), ERR_STOPPED);
 }
 
 /* Also by what is addressed to the life that was forgotten. */

@@ -451,7 +451,7 @@ TEST(test_replica_failed_flush_is_final)
     node_turn();
     assert_int_equal(node.take_err, ERR_IO);
     assert_int_equal(node_status().durable_applied, 0);
-    assert_int_equal(node_put(2, "a", "1"), ERR_IO);
+    assert_int_equal(node_put(2, "a", "1"), ERR_STOPPED);
 }
 
 /* While rows pile up, new commands wait; what is in the log goes on. */

@@ -88,7 +88,7 @@ int call_table_admit(struct call_table *t, const struct call_admission *a)
     const int full = a->may_wait ? ERR_AGAIN : ERR_TOO_MANY_REQUESTS;
     int err = OK;
     if (ctx->fatal != OK) {
-        err = ctx->fatal;
+        err = ERR_STOPPED; /* The cause is for the operator. A client should try another node. */
     } else if (!ctx->started) {
         err = a->may_wait && o->awaits_bootstrap ? ERR_AGAIN : ERR_NOT_BEGUN;
     } else if (a->obstacle != OK) {
