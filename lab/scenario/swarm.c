@@ -504,16 +504,17 @@ static void draw_turns(struct swarm *w)
     }
 }
 
-/* Liveness asks for every answer within 15 election timeouts. All callers may wait at one node, and
- * each write may need a slot and two phases of its own. On long links, the pipeline must therefore
- * be wide enough, or else the run would show only that the node is overloaded. */
+/* Liveness asks for every answer. All writes may wait at one proposer, and each may need a slot and
+ * two phases of its own. Forwarded ones get only every other slot, and expire. On long links, the
+ * pipeline must therefore be wide enough, or else the run would show only an overloaded node. */
 static void widen_pipeline(struct swarm *w)
 {
+    enum { EXPIRY = 8 }; /* in election timeouts; FORWARD_TIMEOUTS of the replica's forward queue */
     struct scenario *s = w->s;
     uint64_t writes = s->clients + s->users + 2 * (uint64_t) s->holders; /* leases also expire */
     uint64_t serial_us = writes * 2 * (2 * s->delay.max + s->log_disk.max);
-    s->options[OPTION_INFLIGHT] =
-        u64_max(s->options[OPTION_INFLIGHT], 1 + serial_us / (10 * w->election_us));
+    uint64_t needed = 1 + 2 * serial_us / (EXPIRY * w->election_us);
+    s->options[OPTION_INFLIGHT] = u64_max(s->options[OPTION_INFLIGHT], needed);
 }
 
 void swarm_scenario(const struct engine_ops *engine, uint64_t seed,

@@ -286,6 +286,16 @@ TEST(test_swarm_does_not_ask_an_overloaded_node_for_liveness)
     swarm_scenario(raft(), 1798582396484, &ANY, &s);
     assert_int_equal(s.mode, SCENARIO_LIVENESS);
     assert_int_equal(s.clients + s.holders, 15);
-    assert_int_equal(s.options[OPTION_INFLIGHT], 2);
+    assert_int_equal(s.options[OPTION_INFLIGHT], 5);
+    scenario_release(&s);
+}
+
+/* With two slots, the writes that this seed's nodes forward to the hub would expire there. */
+TEST(test_swarm_leaves_room_for_forwarded_writes)
+{
+    struct scenario s;
+    swarm_scenario(raft(), 1798702666542, &ANY, &s);
+    assert_int_equal(s.mode, SCENARIO_LIVENESS);
+    assert_int_equal(s.options[OPTION_INFLIGHT], 4);
     scenario_release(&s);
 }
