@@ -509,11 +509,10 @@ static void draw_turns(struct swarm *w)
  * pipeline must therefore be wide enough, or else the run would show only an overloaded node. */
 static void widen_pipeline(struct swarm *w)
 {
-    enum { EXPIRY = 8 }; /* in election timeouts; FORWARD_TIMEOUTS of the replica's forward queue */
     struct scenario *s = w->s;
     uint64_t writes = s->clients + s->users + 2 * (uint64_t) s->holders; /* leases also expire */
     uint64_t serial_us = writes * 2 * (2 * s->delay.max + s->log_disk.max);
-    uint64_t needed = 1 + 2 * serial_us / (EXPIRY * w->election_us);
+    uint64_t needed = 1 + 2 * serial_us / (SWARM_FORWARD_TIMEOUTS * w->election_us);
     s->options[OPTION_INFLIGHT] = u64_max(s->options[OPTION_INFLIGHT], needed);
 }
 

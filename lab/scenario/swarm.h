@@ -14,6 +14,10 @@
 
 #include "lab/scenario/scenario.h"
 
+/* A forwarded write expires after this many election timeouts. The lab may not include the
+ * replica's FORWARD_TIMEOUTS, so a test keeps the two equal. */
+enum { SWARM_FORWARD_TIMEOUTS = 8 };
+
 struct swarm_options {
     uint32_t nodes; /* 0: drawn, 1..7 */
     int mode;       /* enum scenario_mode; -1: drawn */

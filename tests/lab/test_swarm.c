@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "kv/replica/calls/forward_queue.h"
 #include "tests/support/test.h"
 
 enum { SEEDS = 2000, TEXT_MAX = 1 << 20 };
@@ -294,6 +295,7 @@ TEST(test_swarm_does_not_ask_an_overloaded_node_for_liveness)
 TEST(test_swarm_leaves_room_for_forwarded_writes)
 {
     struct scenario s;
+    assert_int_equal(SWARM_FORWARD_TIMEOUTS, FORWARD_TIMEOUTS);
     swarm_scenario(raft(), 1798702666542, &ANY, &s);
     assert_int_equal(s.mode, SCENARIO_LIVENESS);
     assert_int_equal(s.options[OPTION_INFLIGHT], 4);
