@@ -59,7 +59,8 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
 {
     int err = reply->err;
     struct call *call = &sim->calls[client];
-    const struct node *n = &sim->nodes[call->node];
+    struct node *n = &sim->nodes[call->node];
+    n->said_stopped = n->said_stopped || err == ERR_STOPPED;
     if (err == ERR_NOT_BEGUN && n->table.begun) {
         run_fail(sim->run, "", "node %u has bootstrapped but says that it has not", n->number);
     }

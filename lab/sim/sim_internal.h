@@ -137,6 +137,7 @@ struct node {
     struct claim claim;   /* on its disk */
     bool applies;         /* it is up without a replica, and shows its claim */
     bool leaves;          /* it is removed, and takes no more calls */
+    bool said_stopped;    /* to a caller, so its next turn must end in a fatal error */
     uint32_t contact;     /* the node that it showed the claim to last */
     struct sim_peer peers[2 * SCENARIO_NODES_MAX];
     uint32_t peers_count;

@@ -166,6 +166,9 @@ static void take_output(struct sim *sim, struct node *n)
             sim_node_fatal(sim, n, err, "a turn");
             return;
         }
+        if (n->said_stopped) {
+            run_fail(sim->run, "", "node %u said that it had stopped, but goes on", n->number);
+        }
         carry_out(sim, n, &out);
         sim_port_work(sim, n);
     }
@@ -492,6 +495,7 @@ void sim_node_join(struct sim *sim, struct node *n, const struct peer_hello *ans
 void sim_node_stop(struct sim *sim, struct node *n, bool power)
 {
     n->leaves = false;
+    n->said_stopped = false;
     n->paused_until_us = 0;
     if (n->applies) {
         n->applies = false;
