@@ -27,8 +27,8 @@
 #include "base/rng.h"
 #include "lab/run/run.h"
 #include "lab/run/run_effect.h"
-#include "lab/run/run_keys.h"
-#include "lab/run/run_outage.h"
+#include "lab/run/workloads/run_keys.h"
+#include "lab/run/core/run_outage.h"
 #include "lab/scenario/trigger.h"
 
 struct Api__KeyValue;

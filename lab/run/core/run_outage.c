@@ -1,7 +1,7 @@
 /*
  * run_outage.c - see run_outage.h.
  */
-#include "lab/run/run_outage.h"
+#include "lab/run/core/run_outage.h"
 
 #include "base/mem.h"
 #include "lab/run/run_internal.h"

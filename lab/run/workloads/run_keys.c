@@ -1,7 +1,7 @@
 /*
  * run_keys.c - see run_keys.h.
  */
-#include "lab/run/run_keys.h"
+#include "lab/run/workloads/run_keys.h"
 
 #include <stdlib.h>
 
