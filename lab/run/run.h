@@ -29,6 +29,7 @@ struct Api__WatchRequest;
 struct Api__WatchResponse;
 struct ProtobufCMessage;
 struct run;
+struct workload;
 struct world;
 
 /* What one direction between two nodes does to what is sent. */
@@ -170,36 +171,25 @@ struct world {
     uint64_t strict_timeout_min_us; /* of a call then */
     uint64_t slack_us;              /* added to waits that only a hang may use up */
     uint64_t ask_us;                /* between two looks at how nodes are */
-    /* The store need not be Synod, so watchers rely only on what every etcd does (run_watch.c). */
+    /* The store may not be Synod, so watchers rely only on what every etcd does (run_watcher.h). */
     bool foreign;
     /* Somebody else runs and uses the foreign store, so the world needs only now, wake, call,
      * cancel, watch and send. The run neither heals nor compares the nodes, and reads its keys back
-     * even after a violation. Each stream gets one request, whose range the world fills in. */
+     * even after a violation. The world adds its own watchers and lease holders. */
     bool unmanaged;
     const char *prefix; /* Unless NULL, this precedes the clients' keys; see RUN_PREFIX_MAX. */
     int64_t origin;     /* If unmanaged, the prefix was empty at this revision. */
 };
 
-/* How much of an unmanaged store's history a run has seen. Sets have the bit 1 << (node - 1). */
-struct run_coverage {
-    bool read_back; /* Every key was read at the end. */
-    bool revoked;   /* The revoke of a lease was answered. */
-    struct ledger_totals totals;
-    uint64_t resumes;   /* This many watches have delivered events after they were resumed. */
-    uint32_t unwatched; /* These nodes have delivered no event. */
-    uint32_t behind;    /* These nodes have delivered events, but not the last ones. */
-    uint32_t compacted; /* A compaction has hidden events from the watches of these nodes. */
-};
-
 /* All is borrowed until run_free. hooks NULL: none. */
 struct run *run_new(const struct scenario *scenario, struct world *world,
                     const struct run_hooks *hooks, struct run_result *ret_result);
+/* Before run_begin, a world may add workloads of its own (workloads/workload.h). */
+void run_take_workload(struct run *r, struct workload *w);
 void run_begin(struct run *r);
 void run_turn(struct run *r);
 bool run_over(const struct run *r); /* finished, or red */
 const char *run_phase_name(const struct run *r);
-/* Audits the ledger of an unmanaged run, which need not be over. That may fail the run. */
-struct run_coverage run_conclude(struct run *r);
 void run_free(struct run *r); /* NULL is legal */
 /* Carries out a step now. Returns false if it has not happened, because nobody has its role or
  * there was nothing to break. */

@@ -34,7 +34,7 @@ static void count_step(struct run_steps *s, struct run_pending step)
 /* Counts the pending effects of the same kind as `seen` that have one of its links. */
 static void count_effects(struct run *r, struct run_effect seen)
 {
-    struct run_steps *s = &r->steps;
+    struct run_steps *s = &director_of(r)->steps;
     for (uint32_t i = s->pending_count; i-- > 0;) {
         const struct run_pending p = s->pending[i];
         if (p.effect.disk == seen.disk && (p.effect.links & seen.links) != 0) {
@@ -48,19 +48,19 @@ static void count_effects(struct run *r, struct run_effect seen)
 void run_effects_begin(struct run *r, uint32_t origin)
 {
     run_effects_end(r, 0);
-    r->steps.origin = origin;
-    r->steps.taken++;
+    director_of(r)->steps.origin = origin;
+    director_of(r)->steps.taken++;
 }
 
 void run_effect_seen(struct run *r)
 {
-    struct run_steps *s = &r->steps;
+    struct run_steps *s = &director_of(r)->steps;
     count_step(s, (struct run_pending) {.origin = s->origin, .taken = s->taken});
 }
 
 void run_effect_await(struct run *r, struct run_effect effect)
 {
-    struct run_steps *s = &r->steps;
+    struct run_steps *s = &director_of(r)->steps;
     if (s->pending_count < PENDING_MAX) {
         s->pending = xrealloc(s->pending, (s->pending_count + 1) * sizeof *s->pending);
         s->pending[s->pending_count++] = (struct run_pending) {effect, s->origin, s->taken};
@@ -82,7 +82,7 @@ void run_effects_update(struct run *r)
 
 void run_effects_end(struct run *r, uint64_t links)
 {
-    struct run_steps *s = &r->steps;
+    struct run_steps *s = &director_of(r)->steps;
     for (uint32_t i = s->pending_count; i-- > 0;) {
         struct run_effect *effect = &s->pending[i].effect;
         effect->links &= ~links;

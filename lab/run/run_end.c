@@ -29,15 +29,14 @@ enum {
     LINCHECK_STEPS_MAX = 2 * 1000 * 1000,
 };
 
-uint64_t run_elections(const struct run *r, uint64_t count)
+static void run_phase(struct run *r, enum run_phase phase, uint64_t patience_us)
 {
-    static const enum scenario_option waits[] = {OPTION_RETRY, OPTION_ELECTION_SPREAD,
-                                                 OPTION_CANDIDATE, OPTION_CANDIDATE_SPREAD};
-    uint64_t longest = r->scenario->options[OPTION_ELECTION];
-    for (uint32_t i = 0; i < ARRAY_SIZE(waits); i++) {
-        longest = u64_max(longest, r->scenario->options[waits[i]]);
-    }
-    return count * longest;
+    r->phase = (uint8_t) phase;
+    r->phase_us = run_now(r);
+    r->patience_us = patience_us;
+    r->deadline_us = r->phase_us + patience_us;
+    r->stopping = r->stopping || phase == PHASE_SETTLE || phase == PHASE_DRAIN;
+    run_workloads_phase_begins(r);
 }
 
 static uint64_t patience(const struct run *r)
@@ -92,6 +91,7 @@ static void finish(struct run *r)
     struct lincheck_report report;
     enum lincheck_verdict verdict = lincheck_run(r->history, &options, &report);
     r->phase = PHASE_OVER;
+    run_workloads_phase_begins(r);
     if (verdict == LINCHECK_WRONG) {
         if (!r->result->red) {
             r->result->seen_us = history_get(r->history, report.op)->return_ns / 1000;
@@ -102,8 +102,8 @@ static void finish(struct run *r)
     } else if (verdict == LINCHECK_GAVE_UP) {
         run_count(r, COUNT_UNDECIDED);
     }
-    if (r->ledger.checker != NULL) {
-        (void) ledger_audit(r->ledger.checker);
+    if (r->ledger->checker != NULL) {
+        (void) ledger_audit(r->ledger->checker);
     }
     check_totals(r);
     if (!r->result->red) {
@@ -111,35 +111,16 @@ static void finish(struct run *r)
     }
 }
 
-struct run_coverage run_conclude(struct run *r)
-{
-    struct run_coverage coverage = {.read_back = r->phase >= PHASE_DRAIN,
-                                    .totals = ledger_audit(r->ledger.checker)};
-    run_streams_cover(r, &coverage);
-    for (uint32_t i = 0; i < r->scenario->holders; i++) {
-        coverage.revoked = coverage.revoked || r->holders[i].has_revoked;
-    }
-    return coverage;
-}
-
 static void drain(struct run *r, bool late)
 {
-    bool done = run_streams_done(r, late);
-    for (uint32_t i = 0; i < r->scenario->holders; i++) {
-        done = done && r->holders[i].done;
-    }
-    if (done) {
+    if (run_workloads_drained(r, late)) {
         finish(r);
-    } else if (late) {
-        run_fail(r, "R11", "the cluster does not list the remaining leases");
     }
 }
 
 static void begin_drain(struct run *r)
 {
-    r->well_us = run_now(r);
     run_phase(r, PHASE_DRAIN, run_leases_bound_us(r) + patience(r));
-    run_clients_stop(r);
     drain(r, false);
 }
 
@@ -148,11 +129,12 @@ static void begin_drain(struct run *r)
 static void check_gap(struct run *r)
 {
     const struct scenario *s = r->scenario;
+    uint64_t write_us = r->outages->stall.write_us;
     uint64_t limit = s->gap_elections * s->options[OPTION_ELECTION];
-    if (r->write_us != 0 && r->write_us < r->length_us) {
-        r->result->gap_us = u64_max(r->result->gap_us, r->length_us - r->write_us);
+    if (write_us != 0 && write_us < r->length_us) {
+        r->result->gap_us = u64_max(r->result->gap_us, r->length_us - write_us);
     }
-    uint64_t gap = r->write_us == 0 ? r->length_us : r->result->gap_us;
+    uint64_t gap = write_us == 0 ? r->length_us : r->result->gap_us;
     if (s->gap_elections != 0 && gap > limit) {
         run_fail(r, "R11",
                  "no write was answered for %" PRIu64 " us; the limit is %u election timeouts", gap,
@@ -190,6 +172,7 @@ static void check_median(struct run *r)
 
 static void heal(struct run *r)
 {
+    run_workloads_phase_ends(r);
     check_gap(r);
     if (engine_has_leader(run_engine(r))) { /* both depend on where the leader runs */
         check_leader(r);
@@ -204,39 +187,15 @@ static void heal(struct run *r)
     }
     if (r->world->unmanaged) {
         run_phase(r, PHASE_SETTLE, patience(r));
-        run_clients_stop(r);
     } else if (r->scenario->mode == SCENARIO_LIVENESS) {
         run_phase(r, PHASE_GRACE, run_elections(r, r->world->grace));
-        run_clients_think(r);
         run_note(r, 0, "core heals");
         run_heal(r, false);
     } else {
         run_phase(r, PHASE_SETTLE, patience(r));
-        run_clients_stop(r);
         run_note(r, 0, scenario_step_note(STEP_HEAL));
         run_count(r, COUNT_HEALS);
         run_heal(r, true);
-    }
-}
-
-void run_end_event(struct run *r, const struct trace_event *event)
-{
-    bool applies = event->kind == TRACE_APPLY || event->kind == TRACE_RESTORED;
-    if (applies) {
-        r->applied = u64_max(r->applied, event->index);
-    }
-    if (r->phase != PHASE_SETTLE && (r->phase != PHASE_GRACE || !r->scenario->core[event->node])) {
-        return;
-    }
-    struct run_node *n = &r->nodes[event->node];
-    if (applies && r->applied - event->index < n->lag_min) {
-        n->lag_min = r->applied - event->index;
-        n->chunk_max = 0;
-        run_progress(r);
-    } else if (event->kind == TRACE_SEND && event->message == MSG_REPLICA_CHUNK_ASK &&
-               event->last > n->chunk_max) {
-        n->chunk_max = event->last;
-        run_progress(r);
     }
 }
 
@@ -262,7 +221,7 @@ static bool agree(const struct run *r)
 
 static void ask_all(struct run *r, uint64_t now)
 {
-    r->ask_us = now + r->world->ask_us;
+    director_of(r)->ask_us = now + r->world->ask_us;
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
         r->nodes[i].known = false;
         if (r->nodes[i].up && !r->world->unmanaged) {
@@ -274,6 +233,7 @@ static void ask_all(struct run *r, uint64_t now)
 static void fail_unsettled(struct run *r, const char *what)
 {
     char text[512] = "";
+    const char *busy = run_workloads_busy(r);
     size_t used = 0;
     for (uint32_t i = 1; i <= r->scenario->nodes && used < sizeof text; i++) {
         const struct run_node *n = &r->nodes[i];
@@ -292,44 +252,30 @@ static void fail_unsettled(struct run *r, const char *what)
         }
     }
     run_fail(r, "R11",
-             "%s; durable/applied/commit, state and configuration:%s; newest #%u; "
-             "clients idle %d, operators %d",
-             what, text, r->newest, run_clients_idle(r), run_operators_idle(r));
+             "%s; durable/applied/commit, state and configuration:%s; newest #%u; busy: %s",
+             what, text, r->newest, busy != NULL ? busy : "nobody");
 }
 
 static void settle(struct run *r, uint64_t now)
 {
-    bool idle = run_clients_idle(r);
-    if (idle ? now >= r->ask_us : now >= r->deadline_us) { /* a state may be lost for good */
+    bool idle = run_workloads_busy(r) == NULL;
+    /* a state may be lost for good */
+    if (idle ? now >= director_of(r)->ask_us : now >= r->deadline_us) {
         ask_all(r, now);
     }
     const char *owed = run_members_owed(r);
     if (idle && owed == NULL && (r->world->unmanaged || agree(r))) {
         r->result->settle_us = u64_max(now - r->length_us, 1); /* 0: it never did */
         run_phase(r, PHASE_READ_BACK, patience(r));
-        run_clients_final(r);
     } else if (now >= r->deadline_us && must_serve(r)) {
         fail_unsettled(r, owed != NULL ? owed : "not settled");
     }
 }
 
-/* If every write was answered, each revision but the first belongs to one of them. That shows a
- * lost or doubled write even if nobody read its key before the next one. Leases, users and floods
- * make revisions that nobody counts. */
-static void check_revisions(struct run *r)
-{
-    if (r->scenario->answers_us != 0 && r->scenario->holders + r->scenario->users == 0 &&
-        r->scenario->options[OPTION_FLOOD] == 0 && r->revisions > 0 &&
-        r->revision_floor != r->revisions + 1) {
-        run_fail(r, "K2", "%" PRId64 " writes made %" PRId64 " revisions", r->revisions,
-                 r->revision_floor - 1);
-    }
-}
-
 static void read_back(struct run *r, uint64_t now)
 {
-    if (run_clients_idle(r)) {
-        check_revisions(r);
+    if (run_workloads_busy(r) == NULL) {
+        run_workloads_phase_ends(r);
         begin_drain(r);
     } else if (now >= r->deadline_us) {
         fail_unsettled(r, "the keys could not be read back");
@@ -340,41 +286,25 @@ static void read_back(struct run *r, uint64_t now)
 
 static void watch(struct run *r)
 {
-    r->strict_timeout_us =
-        u64_max(run_elections(r, r->world->strict) / 2, r->world->strict_timeout_min_us);
-    run_clients_leave(r); /* those of nodes that nobody promises anything of */
-    run_phase(r, PHASE_STRICT, run_elections(r, r->world->strict) + r->strict_timeout_us);
-    r->strict_leaders = r->leaders;
-    r->strict_newest = r->newest;
-    for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        r->clients[i].strict_base = r->clients[i].answered;
-    }
+    run_workloads_phase_ends(r);
+    run_phase(r, PHASE_STRICT, run_elections(r, r->world->strict) + run_strict_timeout_us(r));
+    director_of(r)->strict_leaders = r->leaders;
+    director_of(r)->strict_newest = r->newest;
 }
 
 static void end_watch(struct run *r, uint64_t now)
 {
-    uint64_t leaders = r->leaders - r->strict_leaders;
+    uint64_t leaders = r->leaders - director_of(r)->strict_leaders;
     r->result->settle_us = now - r->length_us;
-    for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        const struct run_client *c = &r->clients[i];
-        if (c->answered == c->strict_base) {
-            run_fail(r, "R11",
-                     "client %u had no call answered for %" PRIu64
-                     " us; the last one, to node %u: %s",
-                     i, run_elections(r, r->world->strict), c->node, c->last);
-        }
-    }
+    run_workloads_phase_ends(r);
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
         if (r->scenario->core[i] && run_is_member(r, i) &&
-            r->nodes[i].configuration < r->strict_newest) {
+            r->nodes[i].configuration < director_of(r)->strict_newest) {
             run_fail(r, "R11", "node %u stays in configuration %u; the newest is %u", i,
                      r->nodes[i].configuration, r->newest);
         }
     }
-    if (!run_operators_idle(r)) {
-        run_fail(r, "R11", "the core does not answer a reconfiguration request");
-    }
-    if (leaders > LEADERS_MAX + r->newest - r->strict_newest) {
+    if (leaders > LEADERS_MAX + r->newest - director_of(r)->strict_newest) {
         run_fail(r, "R11", "the leader changed %" PRIu64 " times in %u election timeouts", leaders,
                  r->world->strict);
     }

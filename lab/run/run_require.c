@@ -72,18 +72,19 @@ static bool faults_happened(const struct run *r, const uint64_t *counts, struct 
     uint64_t failed = disk_errors_hit(counts);
     for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
         const struct scenario_step *step = &r->scenario->steps[i];
-        if (r->steps.done[i] < u64_max(step->when.times, 1) && can_become_true(r, &step->when)) {
+        if (director_of(r)->steps.done[i] < u64_max(step->when.times, 1) &&
+            can_become_true(r, &step->when)) {
             printer_put(why, "`");
             scenario_put_step(why, step);
             printer_put(why, "` ");
-            return often_enough(r->steps.done[i], &step->when, why);
+            return often_enough(director_of(r)->steps.done[i], &step->when, why);
         }
     }
-    if (failed < r->steps.disk_errors) {
+    if (failed < director_of(r)->steps.disk_errors) {
         printer_put(why, "only %" PRIu64 " of %" PRIu32 " disk errors hit a write", failed,
-                    r->steps.disk_errors);
+                    director_of(r)->steps.disk_errors);
     }
-    return failed >= r->steps.disk_errors;
+    return failed >= director_of(r)->steps.disk_errors;
 }
 
 static bool leader_was_in_place(const struct scenario_requirement *q,
@@ -128,8 +129,8 @@ static void name_skipped_step(struct run *r, const uint64_t *counts)
     for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
         const struct scenario_step *step = &r->scenario->steps[i];
         bool fails = step->kind == STEP_DISK_EIO || step->kind == STEP_DISK_ENOSPC;
-        if (r->steps.done[i] < u64_max(step->when.times, 1) ||
-            (fails && disk_errors_hit(counts) < r->steps.disk_errors)) {
+        if (director_of(r)->steps.done[i] < u64_max(step->when.times, 1) ||
+            (fails && disk_errors_hit(counts) < director_of(r)->steps.disk_errors)) {
             struct buf text;
             buf_init(&text, sizeof r->result->skipped - 1);
             scenario_print_step(step, &text); /* It is cut when the buffer is full. */
@@ -148,11 +149,6 @@ void run_check_requirements(struct run *r)
     struct buf line;
     run_count_world(r, counts);
     name_skipped_step(r, counts);
-    if (r->keys.unloaded > 0) {
-        (void) snprintf(r->result->unmet, sizeof r->result->unmet,
-                        "preload: %" PRIu32 " of %" PRIu32 " keys were not written in time",
-                        r->keys.unloaded, s->keys);
-    }
     buf_init(&line, sizeof r->result->unmet - 1);
     for (uint32_t i = 0; i < s->requirements_count && !run_is_void(r->result); i++) {
         struct printer why = {.out = &line};

@@ -90,8 +90,8 @@ static void apply_link(struct run *r, uint32_t from, uint32_t to)
 
 static void join(struct run *r, uint32_t from, uint32_t to)
 {
-    if (r->broken[from][to]) {
-        r->broken[from][to] = false;
+    if (r->outages->broken[from][to]) {
+        r->outages->broken[from][to] = false;
         run_effects_end(r, run_link_bit(from, to));
         r->links[from][to] = r->world->link;
         apply_link(r, from, to);
@@ -122,8 +122,8 @@ static void change_link(struct run *r, const struct scenario_step *step, uint32_
         join(r, from, to);
         return;
     }
-    r->broken[from][to] = true;
-    r->outages.links_degraded |= step->kind == STEP_QUALITY;
+    r->outages->broken[from][to] = true;
+    r->outages->links_degraded |= step->kind == STEP_QUALITY;
     apply_link(r, from, to);
 }
 
@@ -157,15 +157,6 @@ static void link_step(struct run *r, const struct scenario_step *step, uint32_t 
 
 /* Nodes. */
 
-void run_start_node(struct run *r, uint32_t node)
-{
-    if (!r->nodes[node].up && !r->nodes[node].out) {
-        run_note(r, node, scenario_step_note(STEP_RESTART));
-        run_count(r, COUNT_RESTARTS);
-        r->world->ops->start(r->world, node);
-    }
-}
-
 static bool stop_node(struct run *r, const struct scenario_step *step, uint32_t node)
 {
     bool power = step->kind == STEP_POWER_LOSS;
@@ -196,16 +187,21 @@ static bool fault(struct run *r, const struct scenario_step *step, uint32_t node
     }
     run_stall_fault(r, node, step);
     r->nodes[node].reasons |= faults[step->kind].reason;
-    r->steps.disk_errors += faults[step->kind].reason == REASON_DISK_FAILS ? 1 : 0;
-    if (step->kind == STEP_CLOCK_JUMP || step->kind == STEP_CLOCK_DRIFT) {
-        run_clock_fault(r, node, step);
-    }
+    director_of(r)->steps.disk_errors += faults[step->kind].reason == REASON_DISK_FAILS ? 1 : 0;
+    (void) run_workloads_step(r, node, step); /* The world has carried it out. */
     return true;
 }
 
 /* Returns whether the step has happened to this node. */
 static bool step_node(struct run *r, const struct scenario_step *step, uint32_t node)
 {
+    if (scenario_step_reconfigures(step->kind)) {
+        if (!run_workloads_step(r, node, step)) {
+            return false;
+        }
+        note(r, node, step, 0);
+        return true;
+    }
     switch (step->kind) {
     case STEP_ISOLATE:
     case STEP_REJOIN:
@@ -214,19 +210,6 @@ static bool step_node(struct run *r, const struct scenario_step *step, uint32_t 
     case STEP_POWER_LOSS:
     case STEP_CRASH:
         return stop_node(r, step, node);
-    case STEP_CHANGE:
-    case STEP_ADD:
-    case STEP_REMOVE:
-    case STEP_RETIRE:
-    case STEP_REPLACE:
-    case STEP_PROMOTE:
-    case STEP_PRIORITIZE:
-    case STEP_RAISE:
-        if (!run_change(r, node, step)) {
-            return false;
-        }
-        note(r, node, step, 0);
-        return true;
     case STEP_RESTART:
         run_start_node(r, node);
         return true;

@@ -413,6 +413,7 @@ bool scenario_step_harms(uint8_t kind);
 bool scenario_note_harms(const char *note);
 
 bool scenario_step_names_link(uint8_t kind); /* does its form have a LINK? */
+bool scenario_step_reconfigures(uint8_t kind); /* does an operator carry it out? */
 
 /* Returns when the clients begin their mix: at once, or as `expect answers` or `preload` says. */
 uint64_t scenario_workload_us(const struct scenario *s);

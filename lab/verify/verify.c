@@ -13,6 +13,7 @@
 #include "lab/check/lincheck.h"
 #include "lab/check/loss.h"
 #include "lab/real/real_call.h"
+#include "lab/run/core/run_ledger.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -44,7 +45,8 @@ struct verify {
     struct verify_result result;
     struct real_calls *calls;
     struct run *run;
-    bool finished; /* The run has come to its end. */
+    struct workload *watchers; /* The run owns them. */
+    bool finished;             /* The run has come to its end. */
     uint64_t start_us;
     uint64_t wake_us;
     uint64_t give_up_us;  /* The current wait ends then. */
@@ -304,7 +306,9 @@ static void drive(struct verify *v)
         }
     }
     v->finished = run_over(v->run);
-    v->result.coverage = run_conclude(v->run);
+    v->result.coverage.read_back = v->run->phase >= PHASE_DRAIN;
+    v->result.coverage.totals = ledger_audit(v->run->ledger->checker); /* This may fail the run. */
+    verify_watches_cover(v->watchers, &v->result.coverage);
 }
 
 static void remove_keys(struct verify *v)
@@ -430,6 +434,9 @@ int verify_execute(struct target *t, const struct verify_options *options,
     v.result.history = history_new();
     const struct run_hooks hooks = {.history = v.result.history, .steer = steer, .steer_ctx = &v};
     v.run = run_new(&scenario, &v.world, &hooks, &v.result.run);
+    v.watchers = verify_watches_new(v.run);
+    run_take_workload(v.run, v.watchers);
+    run_take_workload(v.run, verify_leases_new(v.run, &v.result.coverage));
     run_begun(v.run);
     for (uint32_t node = 1; node <= scenario.nodes; node++) {
         run_node_up(v.run, node);

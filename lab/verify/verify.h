@@ -9,6 +9,7 @@
 #define SYNOD_LAB_VERIFY_VERIFY_H
 
 #include "lab/verify/target.h"
+#include "lab/verify/verify_workloads.h"
 
 #define VERIFY_DURATION_MAX_US (24 * SCENARIO_HOUR_US)
 

@@ -1,17 +1,16 @@
 /*
- * run_ledger.c - enters a run's requests, answers and chosen log into its ledger (check/ledger.h).
+ * run_ledger.c - enters what the store and its chosen log show into the ledger (check/ledger.h).
  *
  * The log speaks first and leaves nothing open, but only the simulator shows it. Keys are numbered
  * in the order in which the clients' requests change them, so a watcher gets the events of one
  * revision in the order of their keys.
  */
+#include "lab/run/core/run_ledger.h"
+
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/assert.h"
 #include "base/hash/hash.h"
-#include "lab/run/run_internal.h"
-#include "lab/support/ask.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -24,8 +23,9 @@ void run_ledger_begin(struct run *r)
 {
     static const enum ledger_key_kind kinds[KEY_SPACES] = {
         [KEY_LEASED] = LEDGER_LEASED, [KEY_USER] = LEDGER_UNTRACKED};
-    struct run_ledger *l = &r->ledger;
+    struct run_ledger *l = r->ledger;
     l->revision = 1;
+    rights_init(&l->rights);
     if (!scenario_coordinates(r->scenario)) {
         return; /* nobody consults the ledger, and it has no room for a large key space */
     }
@@ -44,14 +44,14 @@ void run_ledger_begin(struct run *r)
 
 uint32_t run_ledger_key(const struct run *r, struct run_key key)
 {
-    return r->ledger.first[key.space] + key.number;
+    return r->ledger->first[key.space] + key.number;
 }
 
 bool run_ledger_has(struct run *r, int64_t revision, const char *who)
 {
     /* A call makes one revision at most; a grant makes it when the lease ends. */
     int64_t last = r->world->unmanaged   ? LEDGER_REVISION_MAX
-                   : r->world->shows_log ? r->ledger.revision
+                   : r->world->shows_log ? r->ledger->revision
                                          : (int64_t) r->result->counts[COUNT_CALLS] + 1;
     if (revision < 1 || revision > last) {
         run_fail(r, "K5", "%s shows revision %" PRId64 ", which does not exist", who, revision);
@@ -65,8 +65,8 @@ struct ledger_cell run_ledger_find(struct run *r, const Api__KeyValue *kv, const
     if (kv != NULL && kv->key.len > prefix.size &&
         bytes_equal(bytes_of(kv->key.data, prefix.size), prefix)) {
         struct bytes name = bytes_of(kv->key.data + prefix.size, kv->key.len - prefix.size);
-        for (uint32_t i = 0; i < r->ledger.width; i++) {
-            if (bytes_equal(r->ledger.keys[i].name, name)) {
+        for (uint32_t i = 0; i < r->ledger->width; i++) {
+            if (bytes_equal(r->ledger->keys[i].name, name)) {
                 bool exists = run_ledger_has(r, kv->mod_revision, who);
                 return (struct ledger_cell){exists ? kv->mod_revision : 0, i};
             }
@@ -79,7 +79,7 @@ struct ledger_cell run_ledger_find(struct run *r, const Api__KeyValue *kv, const
 /* What the store shows. */
 
 /* A value begins with the number of its put, and a list ends with it. */
-static uint64_t put_of(struct bytes value)
+uint64_t run_ledger_put_of(struct bytes value)
 {
     uint64_t put = 0;
     for (size_t i = 0; i < value.size && value.data[i] != ':'; i++) {
@@ -92,97 +92,26 @@ void run_ledger_show(struct run *r, struct ledger_cell at, const Api__KeyValue *
                      struct ledger_witness who)
 {
     if (kv == NULL) {
-        (void) ledger_show(r->ledger.checker, at, NULL, who);
+        (void) ledger_show(r->ledger->checker, at, NULL, who);
         return;
     }
-    const struct ledger_record record = {.put = put_of(PB_BYTES(kv->value)),
+    const struct ledger_record record = {.put = run_ledger_put_of(PB_BYTES(kv->value)),
                                          .value_hash = hash64_bytes(0, PB_BYTES(kv->value)),
                                          .mod = kv->mod_revision,
                                          .create = kv->create_revision,
                                          .version = kv->version,
                                          .lease = kv->lease};
-    if (ledger_show(r->ledger.checker, at, &record, who)) {
-        run_saw(r, r->ledger.keys[at.key].key, kv->mod_revision, PB_BYTES(kv->value));
+    if (ledger_show(r->ledger->checker, at, &record, who)) {
+        run_saw(r, r->ledger->keys[at.key].key, kv->mod_revision, PB_BYTES(kv->value));
     }
 }
 
 void run_ledger_show_delete(struct run *r, struct ledger_cell at, struct ledger_witness who)
 {
-    ledger_show_delete(r->ledger.checker, at, who);
-    if (r->ledger.keys[at.key].key.space == KEY_LEASED) {
-        run_holder_misses(r, r->ledger.keys[at.key].key, at.revision);
-    }
-}
-
-/* The clients' operations. */
-
-void run_ledger_send(struct run *r, const struct run_client *c)
-{
-    const struct run_op *op = &c->op;
-    struct ledger *l = r->ledger.checker;
-    if (l == NULL || op->number == NEVER_RECORDED || !run_op_writes(op)) {
-        return;
-    }
-    struct ledger_request request = {.key = run_ledger_key(r, op->key),
-                                     .conditional = op->kind == SCENARIO_OP_CAS,
-                                     .expected = op->expected};
-    if (op->kind == SCENARIO_OP_APPEND) {
-        const char *list = c->list_text[op->key.number];
-        request.conditional = true;
-        request.expected = list == NULL ? 0 : put_of(bytes_str(list));
-    } else if (op->kind == SCENARIO_OP_TXN) {
-        request.partner = op->value + 1;
-        ledger_send_put(l, request.partner,
-                        &(struct ledger_request){.key = run_ledger_key(r, run_pair_of(op->key)),
-                                                 .partner = op->value});
-    }
-    if (op->kind != SCENARIO_OP_DEL) {
-        ledger_send_put(l, op->value, &request);
-    } else if (op->attempts == 1) {
-        ledger_send_delete(l, request.key);
-    }
-}
-
-void run_ledger_answer(struct run *r, const struct run_client *c, const struct told *told,
-                       bool changed)
-{
-    const struct run_op *op = &c->op;
-    struct ledger *l = r->ledger.checker;
-    char name[32];
-    if (l == NULL || op->kind == SCENARIO_OP_COMPACT) {
-        return;
-    }
-    (void) snprintf(name, sizeof name, "an answer of node %u", c->node);
-    if (!run_ledger_has(r, told->revision, name)) {
-        return;
-    }
-    const struct ledger_witness who = {name, "K4"};
-    const struct ledger_cell at = {told->revision, run_ledger_key(r, op->key)};
-    for (uint32_t i = 0; i < told->reads; i++) { /* A transaction reads before it writes. */
-        const Api__KeyValue *kv = told->keys[i].kv;
-        uint32_t key = i == 0 ? at.key : run_ledger_key(r, run_pair_of(op->key));
-        if (kv != NULL && run_ledger_find(r, kv, name).key != key) {
-            run_fail(r, who.property, "%s shows another key than %s", name,
-                     r->ledger.keys[key].text);
-        }
-        run_ledger_show(r, (struct ledger_cell){at.revision - changed, key}, kv, who);
-    }
-    if (changed) {
-        ledger_acknowledge(l, at, op->value, who);
-    } else if (op->kind == SCENARIO_OP_DEL) {
-        run_ledger_show(r, at, NULL, who);
-    } else if (run_op_writes(op)) {
-        const struct ledger_record found = {.put = put_of(told->keys[0].value)};
-        ledger_compare_failed(l, op->value, told->keys[0].there ? &found : NULL, who);
-    }
-}
-
-void run_ledger_refuse(struct run *r, const struct run_op *op)
-{
-    if (r->ledger.checker != NULL && op->kind == SCENARIO_OP_DEL) {
-        ledger_refuse_delete(r->ledger.checker, run_ledger_key(r, op->key));
-    } else if (r->ledger.checker != NULL && run_op_writes(op)) {
-        ledger_refuse_put(r->ledger.checker, op->value);
+    ledger_show_delete(r->ledger->checker, at, who);
+    const struct run_ledger *l = r->ledger;
+    if (l->keys[at.key].key.space == KEY_LEASED && l->on_leased_delete != NULL) {
+        l->on_leased_delete(l->ctx, l->keys[at.key].key, at.revision);
     }
 }
 
@@ -191,11 +120,11 @@ void run_ledger_refuse(struct run *r, const struct run_op *op)
 void run_log_revision(struct run *r, uint64_t index, const Api__RangeResponse *all)
 {
     const struct ledger_witness who = {"the log", "K5"};
-    struct run_ledger *l = &r->ledger;
+    struct run_ledger *l = r->ledger;
     const Api__KeyValue *kvs[LEDGER_KEYS_MAX] = {NULL};
     l->revision++;
     if (r->scenario->users > 0) {
-        rights_keys(&r->rights, index, l->revision, all);
+        rights_keys(&r->ledger->rights, index, l->revision, all);
     }
     for (size_t i = 0; i < all->n_kvs; i++) {
         kvs[run_ledger_find(r, all->kvs[i], who.name).key] = all->kvs[i];
@@ -215,7 +144,7 @@ void run_log_revision(struct run *r, uint64_t index, const Api__RangeResponse *a
 
 void run_log_compacted(struct run *r, int64_t revision)
 {
-    if (revision > r->ledger.compacted) {
-        r->ledger.compacted = revision;
+    if (revision > r->ledger->compacted) {
+        r->ledger->compacted = revision;
     }
 }

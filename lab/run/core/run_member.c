@@ -1,8 +1,51 @@
 /*
- * run_member.c - who is a member, what an operator does to the machines, and what that makes due at
- * the end of a run.
+ * run_member.c - the configurations, who is a member, and what that makes due at the end of a run.
  */
-#include "lab/run/run_internal.h"
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "lab/run/core/run_context.h"
+
+/* Keeps what was not known yet. False: something else is known. */
+static bool merge(uint64_t *known, uint64_t told)
+{
+    *known = *known == 0 ? told : *known;
+    return told == 0 || *known == told;
+}
+
+/* Traces of processes may come later than answers, so whoever tells first is believed. */
+void run_configuration(struct run *r, uint32_t node, const struct run_configuration *told)
+{
+    ASSERT(told->number <= CONFIGURATION_NUMBER_MAX);
+    if (told->number > r->newest) {
+        size_t size = sizeof *r->configurations;
+        r->configurations = xrealloc(r->configurations, (told->number + 1) * size);
+        memset(&r->configurations[r->newest + 1], 0, (told->number - r->newest) * size);
+        r->newest = told->number;
+    }
+    struct run_configuration *known = &r->configurations[told->number];
+    known->number = told->number;
+    known->engine = known->engine == 0 ? told->engine : known->engine;
+    if (told->listed) {
+        known->listed = true;
+        memcpy(known->members, told->members, sizeof known->members);
+    }
+    if (known->engine != told->engine || !merge(&known->index, told->index) ||
+        !merge(&known->change, told->change)) {
+        run_fail(r, "C8",
+                 "node %u says that configuration %u runs %s after slot %" PRIu64 " by change "
+                 "%" PRIu64 "; it runs %s after slot %" PRIu64 " by change %" PRIu64,
+                 node, told->number, engine_name(engine_by_id(told->engine)), told->index,
+                 told->change, engine_name(engine_by_id(known->engine)), known->index,
+                 known->change);
+    }
+}
+
+const struct engine_ops *run_engine(const struct run *r)
+{
+    return engine_by_id(r->configurations[r->newest].engine);
+}
 
 const struct run_member *run_members(const struct run *r, uint32_t number)
 {
@@ -27,69 +70,17 @@ bool run_is_member(const struct run *r, uint32_t node)
     return r->nodes[node].id != 0 && r->nodes[node].id == run_member(r, node)->id;
 }
 
-/* Reports of the world. */
-
-void run_node_is(struct run *r, uint32_t node, uint32_t id)
+uint32_t run_leader(const struct run *r)
 {
-    if (r->nodes[node].id != id) {
-        run_count(r, COUNT_JOINS);
-        r->nodes[node].lag_min = UINT64_MAX;
-        r->nodes[node].chunk_max = 0;
-        r->nodes[node].reasons &= REASON_DISK_FAILS; /* the others were of its old data */
+    if (engine_has_leader(run_engine(r))) {
+        return trigger_leader(&r->trigger);
     }
-    r->nodes[node].id = id;
-}
-
-void run_node_removed(struct run *r, uint32_t node)
-{
-    run_note(r, node, "removed");
-    run_count(r, COUNT_REMOVED);
-    r->nodes[node].out = true;
-}
-
-void run_node_heals(struct run *r, uint32_t node)
-{
-    struct run_node *n = &r->nodes[node];
-    if ((n->reasons & (REASON_DAMAGED | REASON_OLD_IMAGE)) == 0) {
-        run_fail(r, "D4", "node %u gives up its data without a reason", node);
+    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
+        if (r->nodes[i].up && run_is_member(r, i)) {
+            return i;
+        }
     }
-    run_note(r, node, "asks for a new id");
-    run_count(r, COUNT_HEALED);
-    n->out = false;
-    n->id = 0;
-    n->configuration = 0;
-}
-
-/* Operators. */
-
-static void switch_off(struct run *r, uint32_t node)
-{
-    if (r->nodes[node].up) {
-        run_note(r, node, scenario_step_note(STEP_CRASH));
-        r->world->ops->stop(r->world, node, false);
-    }
-    r->nodes[node].out = true;
-}
-
-/* The answer may be late: another operator may have given the machine a new task meanwhile. */
-void run_member_changed(struct run *r, const struct run_operator *o)
-{
-    struct run_node *n = &r->nodes[o->subject];
-    if (n->invitation > o->change.from ||
-        (n->id != o->change.member && run_is_member(r, o->subject))) {
-        return;
-    }
-    if (o->step.kind == STEP_RETIRE) {
-        switch_off(r, o->subject);
-    } else if (o->step.kind == STEP_ADD || o->step.kind == STEP_REPLACE) {
-        switch_off(r, o->subject);
-        *n = (struct run_node){.reasons = n->reasons & REASON_DISK_FAILS,
-                               .life = n->life,
-                               .restart_us = UINT64_MAX,
-                               .invitation = o->change.from + 1};
-        r->world->ops->invite(r->world, o->subject, &o->change);
-        run_start_node(r, o->subject);
-    }
+    return 0;
 }
 
 /* The end. */
@@ -107,12 +98,30 @@ static bool counts(const struct run *r, uint32_t node)
 }
 
 /* A leader moves for a voter that cannot reach it (consensus/reach.h), but not for an observer. */
-bool run_serves(const struct run *r, uint32_t node)
+static bool run_serves(const struct run *r, uint32_t node)
 {
     bool apart = engine_has_leader(run_engine(r)) &&
                  (r->links[node][r->leader].cut || r->links[r->leader][node].cut);
     return r->nodes[node].up && run_is_member(r, node) &&
            (run_votes(run_member(r, node)) || !apart);
+}
+
+bool run_is_well(const struct run *r, uint32_t node)
+{
+    return (r->scenario->mode == SCENARIO_SAFETY || r->scenario->core[node]) && run_serves(r, node);
+}
+
+uint32_t run_any_node(const struct run *r, struct rng *rng)
+{
+    uint32_t nodes = r->scenario->nodes;
+    uint32_t id = (uint32_t) rng_between(rng, 1, nodes);
+    for (uint32_t i = 0; i < nodes; i++, id = id % nodes + 1) {
+        bool known = r->nodes[id].id != 0 && (r->nodes[id].up || run_is_member(r, id));
+        if (r->phase == PHASE_STRICT || r->stopping ? run_is_well(r, id) : known) {
+            break;
+        }
+    }
+    return id;
 }
 
 bool run_majority(const struct run *r)

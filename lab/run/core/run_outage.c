@@ -4,7 +4,7 @@
 #include "lab/run/core/run_outage.h"
 
 #include "base/mem.h"
-#include "lab/run/run_internal.h"
+#include "lab/run/core/run_context.h"
 
 /* The time within which all nodes notice that a quorum is gone, or find a leader when it is back.
  * A leader must first step down, and its followers must then miss it. */
@@ -19,7 +19,7 @@ static bool can_judge(const struct run *r)
     static const enum run_counter blurring[] = {COUNT_CLOCK_STOPS, COUNT_CLOCK_DRIFTS,
                                                 COUNT_CLOCK_JUMPS, COUNT_SLOW_NODES,
                                                 COUNT_CLOGGED,     COUNT_WIPES};
-    bool clear = r->world->shows_log && r->newest == 0 && !r->outages.links_degraded;
+    bool clear = r->world->shows_log && r->newest == 0 && !r->outages->links_degraded;
     for (size_t i = 0; i < ARRAY_SIZE(blurring); i++) {
         clear = clear && r->result->counts[blurring[i]] == 0;
     }
@@ -42,25 +42,26 @@ static bool hears_majority(const struct run *r, uint32_t node)
 
 static uint64_t well_so_far_us(const struct run *r)
 {
-    const struct run_outages *o = &r->outages;
+    const struct run_outages *o = r->outages;
     uint64_t lasted_us = o->well ? run_now(r) - o->well_since_us : 0;
     return o->well_total_us + lasted_us - u64_min(lasted_us, notice_us(r));
 }
 
 void run_outages_update(struct run *r)
 {
-    struct run_outages *o = &r->outages;
+    struct run_outages *o = r->outages;
     bool no_quorum = true;
     bool well = true;
     for (uint32_t node = 1; node <= founders(r); node++) {
         no_quorum = no_quorum && !hears_majority(r, node);
         for (uint32_t from = 1; from <= founders(r); from++) {
-            well = well && r->nodes[from].up && !r->broken[from][node];
+            well = well && r->nodes[from].up && !o->broken[from][node];
         }
     }
     uint64_t lasted_us = run_now(r) - o->since_us;
-    if (o->no_quorum && !no_quorum && lasted_us >= notice_us(r) && can_judge(r)) {
-        run_holders_spare(r, lasted_us - notice_us(r));
+    if (o->no_quorum && !no_quorum && lasted_us >= notice_us(r) && can_judge(r) &&
+        o->on_end != NULL) {
+        o->on_end(o->ctx, lasted_us - notice_us(r));
     }
     if (well != o->well) {
         o->well_total_us = well_so_far_us(r);
@@ -92,7 +93,7 @@ static uint64_t reaches_us(const struct run *r, uint32_t from, uint32_t to)
         link->cut) {
         return UINT64_MAX;
     }
-    return u64_max(r->stall.frozen_until_us[from], link->clog_until_us);
+    return u64_max(r->outages->stall.frozen_until_us[from], link->clog_until_us);
 }
 
 /* Returns from when `hub` can exchange messages with a majority of the voters, or UINT64_MAX. */
@@ -115,9 +116,9 @@ static uint64_t majority_us(const struct run *r, uint32_t hub)
 
 void run_stall_update(struct run *r)
 {
-    struct run_stall *s = &r->stall;
+    struct run_stall *s = &r->outages->stall;
     uint64_t now_us = u64_min(run_now(r), r->length_us);
-    if (r->write_us != 0 && s->quorum_us < now_us) {
+    if (s->write_us != 0 && s->quorum_us < now_us) {
         s->lasted_us += now_us - s->quorum_us;
         r->result->stall_us = u64_max(r->result->stall_us, s->lasted_us);
     }
@@ -130,13 +131,22 @@ void run_stall_update(struct run *r)
 void run_stall_fault(struct run *r, uint32_t node, const struct scenario_step *step)
 {
     if (step->kind == STEP_PAUSE || step->kind == STEP_DISK_HANG || step->kind == STEP_STATE_HANG) {
-        uint64_t *until_us = &r->stall.frozen_until_us[node];
+        uint64_t *until_us = &r->outages->stall.frozen_until_us[node];
         *until_us = u64_max(*until_us, run_now(r) + step->for_us);
     }
 }
 
-void run_stall_end(struct run *r)
+void run_write_answered(struct run *r)
 {
+    struct run_stall *s = &r->outages->stall;
+    uint64_t now = run_now(r);
+    uint64_t before_us = s->write_us != 0 ? s->write_us : scenario_start_us(r->scenario);
+    if (now > before_us && now <= r->length_us) {
+        r->result->gap_us = u64_max(r->result->gap_us, now - before_us);
+    }
     run_stall_update(r);
-    r->stall.lasted_us = 0;
+    s->lasted_us = 0;
+    s->write_us = now;
+    trigger_write(&r->trigger, now);
+    run_wake(r, trigger_due(&r->trigger));
 }

@@ -2,7 +2,7 @@
  * run_site.c - what sites (scenario/site.h) mean to a run: links are as long as the sites of their
  * nodes are apart, and a client calls the nearest node.
  */
-#include "lab/run/run_internal.h"
+#include "lab/run/core/run_context.h"
 #include "lab/scenario/site.h"
 
 struct link_state run_link_between(const struct scenario *s, const struct link_state *state,
@@ -15,10 +15,10 @@ struct link_state run_link_between(const struct scenario *s, const struct link_s
     return far;
 }
 
-uint32_t run_nearest_node(const struct run *r, const struct run_client *c)
+uint32_t run_nearest_node(const struct run *r, uint32_t client, uint32_t failures)
 {
     const struct scenario *s = r->scenario;
-    uint32_t site = sites_of_client(&s->sites, c->id);
+    uint32_t site = sites_of_client(&s->sites, client);
     uint32_t nodes[SCENARIO_NODES_MAX];
     uint32_t count = 0;
     for (uint32_t node = 1; node <= s->nodes; node++) {
@@ -40,5 +40,5 @@ uint32_t run_nearest_node(const struct run *r, const struct run_client *c)
     while (ties < count && sites_round_trip_us(&s->sites, site, nodes[ties]) == least_us) {
         ties++;
     }
-    return nodes[(c->id % ties + c->failures) % count];
+    return nodes[(client % ties + failures) % count];
 }

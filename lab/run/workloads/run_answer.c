@@ -5,17 +5,14 @@
  * answers together make sense is for the linearizability checker at the end.
  */
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/hash/hash.h"
-#include "lab/run/run_internal.h"
+#include "lab/run/core/run_outage.h"
+#include "lab/run/workloads/client_internal.h"
 #include "lab/support/ask.h"
-
-enum { KEY_BITS = 24, REVISION_BITS = 36 };
-STATIC_ASSERT(SCENARIO_KEYS_MAX <= 1 << KEY_BITS && KEY_SPACES <= 8,
-              "a key and a revision fit into 63 bits");
 
 /* Does it have the parts that were asked for? */
 static bool is_whole(const struct run_op *op, const struct told *told)
@@ -33,54 +30,6 @@ static bool is_whole(const struct run_op *op, const struct told *told)
 }
 
 /* What was seen. */
-
-/* The number is kept as the pointer, one more of it as 0 is none; a full map compares no more.
- * False: another one is there. */
-static bool keep_number(struct map *m, uint64_t id, uint64_t number, uint64_t *ret_had)
-{
-    void *had = map_get(m, id);
-    if (had == NULL) {
-        ERR_IGNORE(map_put(m, id, (void *) (uintptr_t) (number + 1))); /* full: see above */
-        return true;
-    }
-    *ret_had = (uint64_t) (uintptr_t) had - 1;
-    return *ret_had == number;
-}
-
-/* A value is written once, so whoever sees it sees it at one revision (K2), and what a key holds at
- * a revision is the same for everybody (K4). */
-static void seen(struct run *r, struct run_key key, int64_t revision, uint64_t value)
-{
-    char text[KEY_SIZE + 1] = "";
-    uint64_t place = (uint64_t) key.space << KEY_BITS | key.number;
-    uint64_t by_value = hash64_mix(value, place) | UINT64_C(1) << 63;
-    uint64_t by_revision = place << REVISION_BITS ^ (uint64_t) revision;
-    uint64_t had = 0;
-    if (!keep_number(&r->seen, by_value, (uint64_t) revision, &had)) {
-        ERR_IGNORE((int) run_key_text(text, key).size);
-        run_fail(r, "K2",
-                 "key %s has value %" PRIu64 " at revision %" PRId64 " and had it at %" PRIu64,
-                 text, value, revision, had);
-    }
-    if (!keep_number(&r->seen, by_revision, value, &had)) {
-        ERR_IGNORE((int) run_key_text(text, key).size);
-        run_fail(r, "K4", "key %s at revision %" PRId64 " was %" PRIu64 " and is %" PRIu64, text,
-                 revision, had, value);
-    }
-}
-
-void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value)
-{
-    if (key.space == KEY_USER) {
-        return; /* their values are all the same */
-    }
-    uint64_t number =
-        key.space == KEY_LIST ? hash64_bytes(1, value) | 1 : run_value_number(r, key, value);
-    if (number == 0) {
-        run_fail(r, "P2", "revision %" PRId64 " has a value that nobody wrote", revision);
-    }
-    seen(r, key, revision, number);
-}
 
 /* Keeps what a client saw of a list. Lists are compared as text by the checker. */
 static void saw_list(struct run *r, struct run_client *c, struct run_key key,
@@ -114,7 +63,7 @@ static struct history_value saw(struct run *r, struct run_client *c, struct run_
         if (value == 0) {
             run_fail(r, "P2", "client %u read a value that nobody wrote", c->id);
         }
-        seen(r, key, told->mod, value);
+        run_saw_number(r, key, told->mod, value);
     }
     if (key.space == KEY_REGISTER) {
         c->known[key.number] = value;
@@ -134,10 +83,10 @@ static void wrote(struct run *r, struct run_client *c, int64_t revision)
     } else if (op->kind == SCENARIO_OP_DEL) {
         c->known[op->key.number] = 0;
     } else if (op->kind == SCENARIO_OP_TXN) {
-        seen(r, op->key, revision, op->value);
-        seen(r, run_pair_of(op->key), revision, op->value + 1);
+        run_saw_number(r, op->key, revision, op->value);
+        run_saw_number(r, run_pair_of(op->key), revision, op->value + 1);
     } else {
-        seen(r, op->key, revision, op->value);
+        run_saw_number(r, op->key, revision, op->value);
         c->known[op->key.number] = op->value;
     }
 }
@@ -166,9 +115,9 @@ static void check_order(struct run *r, struct run_client *c, int64_t revision, b
                  "; before it asked, %" PRId64 " was known",
                  c->id, c->node, revision, floor);
     }
-    r->revisions += changed ? 1 : 0;
-    if (revision > r->revision_floor) {
-        r->revision_floor = revision;
+    c->all->revisions += changed ? 1 : 0;
+    if (revision > r->values->revision_floor) {
+        r->values->revision_floor = revision;
     }
 }
 
@@ -182,7 +131,8 @@ static void answer_txn(struct run *r, struct run_client *c, const struct told *t
     struct history_pair *reads = history_pairs(r->history, 2);
     for (uint32_t i = 0; i < 2; i++) {
         struct run_key key = i == 0 ? c->op.key : run_pair_of(c->op.key);
-        reads[i] = (struct history_pair){run_key_number(r, key), saw(r, c, key, &told->keys[i])};
+        reads[i] =
+            (struct history_pair){run_key_number(c->all, key), saw(r, c, key, &told->keys[i])};
     }
     struct history_op *h = history_at(r->history, c->op.number);
     h->reads = reads;
@@ -226,17 +176,47 @@ static bool answer_op(struct run *r, struct run_client *c, const struct told *to
     return op->kind != SCENARIO_OP_DEL || told->deleted > 0;
 }
 
-static void answered_write(struct run *r)
+static void run_ledger_answer(struct run *r, const struct run_client *c, const struct told *told,
+                              bool changed)
 {
-    uint64_t now = run_now(r);
-    uint64_t before_us = r->write_us != 0 ? r->write_us : scenario_start_us(r->scenario);
-    if (now > before_us && now <= r->length_us) {
-        r->result->gap_us = u64_max(r->result->gap_us, now - before_us);
+    const struct run_op *op = &c->op;
+    struct ledger *l = r->ledger->checker;
+    char name[32];
+    if (l == NULL || op->kind == SCENARIO_OP_COMPACT) {
+        return;
     }
-    run_stall_end(r);
-    r->write_us = now;
-    trigger_write(&r->trigger, now);
-    run_wake(r, trigger_due(&r->trigger));
+    (void) snprintf(name, sizeof name, "an answer of node %u", c->node);
+    if (!run_ledger_has(r, told->revision, name)) {
+        return;
+    }
+    const struct ledger_witness who = {name, "K4"};
+    const struct ledger_cell at = {told->revision, run_ledger_key(r, op->key)};
+    for (uint32_t i = 0; i < told->reads; i++) { /* A transaction reads before it writes. */
+        const struct Api__KeyValue *kv = told->keys[i].kv;
+        uint32_t key = i == 0 ? at.key : run_ledger_key(r, run_pair_of(op->key));
+        if (kv != NULL && run_ledger_find(r, kv, name).key != key) {
+            run_fail(r, who.property, "%s shows another key than %s", name,
+                     r->ledger->keys[key].text);
+        }
+        run_ledger_show(r, (struct ledger_cell){at.revision - changed, key}, kv, who);
+    }
+    if (changed) {
+        ledger_acknowledge(l, at, op->value, who);
+    } else if (op->kind == SCENARIO_OP_DEL) {
+        run_ledger_show(r, at, NULL, who);
+    } else if (run_op_writes(op)) {
+        const struct ledger_record found = {.put = run_ledger_put_of(told->keys[0].value)};
+        ledger_compare_failed(l, op->value, told->keys[0].there ? &found : NULL, who);
+    }
+}
+
+static void run_ledger_refuse(struct run *r, const struct run_op *op)
+{
+    if (r->ledger->checker != NULL && op->kind == SCENARIO_OP_DEL) {
+        ledger_refuse_delete(r->ledger->checker, run_ledger_key(r, op->key));
+    } else if (r->ledger->checker != NULL && run_op_writes(op)) {
+        ledger_refuse_put(r->ledger->checker, op->value);
+    }
 }
 
 enum op_end run_op_answer(struct run *r, struct run_client *c,
@@ -265,7 +245,7 @@ enum op_end run_op_answer(struct run *r, struct run_client *c,
     }
     run_count(r, run_op_writes(&c->op) ? COUNT_WRITES_OK : COUNT_READS_OK);
     if (run_op_writes(&c->op) && c->preloads == 0) {
-        answered_write(r);
+        run_write_answered(r);
     }
     run_op_end(r, c, HIST_OK);
     return OP_DONE;
@@ -276,7 +256,7 @@ void run_op_end(struct run *r, struct run_client *c, uint8_t result)
     if (c->op.number != NEVER_RECORDED) {
         struct history_op *h = history_at(r->history, c->op.number);
         h->result = result;
-        h->return_ns = run_tick_ns(r);
+        h->return_ns = run_tick_ns(c->all);
         if (result == HIST_FAIL || (result == HIST_OK && !h->ok)) {
             run_ledger_refuse(r, &c->op);
         }

@@ -10,11 +10,10 @@
  * more.
  */
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/version.h"
-#include "lab/run/run_internal.h"
+#include "lab/run/workloads/workload.h"
 
 enum {
     TIMEOUT_ELECTIONS = 4,
@@ -22,46 +21,65 @@ enum {
     REFUSALS_MAX = 4,
 };
 
-/* Configurations. */
+enum operator_state {
+    OPERATOR_FREE,
+    OPERATOR_READS,
+    OPERATOR_CHANGES,
+    OPERATOR_ACTS,
+    OPERATOR_CONFIRMS
+};
 
-/* Keeps what was not known yet. False: something else is known. */
-static bool merge(uint64_t *known, uint64_t told)
+struct run_operator {
+    struct operators *all;
+    uint8_t state; /* enum operator_state */
+    struct scenario_step step;
+    uint32_t subject; /* the node that the step names */
+    uint32_t refusals;
+    bool waits;     /* a call is open */
+    bool won;       /* CONFIRMS: the first answer was OK */
+    uint32_t node;  /* that it asks */
+    uint32_t floor; /* operators.told when the call began */
+    uint64_t wake_us;
+    struct change change; /* READS: zero */
+};
+
+struct operators {
+    struct workload workload;
+    struct run_operator at[RUN_OPERATORS_MAX];
+    uint32_t told;    /* the newest configuration that an operator was told of */
+    uint64_t changes; /* the last id given to a change */
+};
+
+/* Machines. */
+
+static void switch_off(struct run *r, uint32_t node)
 {
-    *known = *known == 0 ? told : *known;
-    return told == 0 || *known == told;
+    if (r->nodes[node].up) {
+        run_note(r, node, scenario_step_note(STEP_CRASH));
+        r->world->ops->stop(r->world, node, false);
+    }
+    r->nodes[node].out = true;
 }
 
-/* Traces of processes may come later than answers, so whoever tells first is believed. */
-void run_configuration(struct run *r, uint32_t node, const struct run_configuration *told)
+/* The answer may be late: another operator may have given the machine a new task meanwhile. */
+static void member_changed(struct run *r, const struct run_operator *o)
 {
-    ASSERT(told->number <= CONFIGURATION_NUMBER_MAX);
-    if (told->number > r->newest) {
-        size_t size = sizeof *r->configurations;
-        r->configurations = xrealloc(r->configurations, (told->number + 1) * size);
-        memset(&r->configurations[r->newest + 1], 0, (told->number - r->newest) * size);
-        r->newest = told->number;
+    struct run_node *n = &r->nodes[o->subject];
+    if (n->invitation > o->change.from ||
+        (n->id != o->change.member && run_is_member(r, o->subject))) {
+        return;
     }
-    struct run_configuration *known = &r->configurations[told->number];
-    known->number = told->number;
-    known->engine = known->engine == 0 ? told->engine : known->engine;
-    if (told->listed) {
-        known->listed = true;
-        memcpy(known->members, told->members, sizeof known->members);
+    if (o->step.kind == STEP_RETIRE) {
+        switch_off(r, o->subject);
+    } else if (o->step.kind == STEP_ADD || o->step.kind == STEP_REPLACE) {
+        switch_off(r, o->subject);
+        *n = (struct run_node){.reasons = n->reasons & REASON_DISK_FAILS,
+                               .life = n->life,
+                               .restart_us = UINT64_MAX,
+                               .invitation = o->change.from + 1};
+        r->world->ops->invite(r->world, o->subject, &o->change);
+        run_start_node(r, o->subject);
     }
-    if (known->engine != told->engine || !merge(&known->index, told->index) ||
-        !merge(&known->change, told->change)) {
-        run_fail(r, "C8",
-                 "node %u says that configuration %u runs %s after slot %" PRIu64 " by change "
-                 "%" PRIu64 "; it runs %s after slot %" PRIu64 " by change %" PRIu64,
-                 node, told->number, engine_name(engine_by_id(told->engine)), told->index,
-                 told->change, engine_name(engine_by_id(known->engine)), known->index,
-                 known->change);
-    }
-}
-
-const struct engine_ops *run_engine(const struct run *r)
-{
-    return engine_by_id(r->configurations[r->newest].engine);
 }
 
 /* Calls. */
@@ -72,21 +90,21 @@ static void sleep_us(struct run *r, struct run_operator *o, uint64_t us)
     run_wake(r, o->wake_us);
 }
 
-static uint32_t client_of(const struct run *r, const struct run_operator *o)
+static uint32_t client_of(const struct run_operator *o)
 {
-    return SCENARIO_CLIENTS_MAX + (uint32_t) (o - r->operators);
+    return SCENARIO_CLIENTS_MAX + (uint32_t) (o - o->all->at);
 }
 
 static void call(struct run *r, struct run_operator *o)
 {
-    const struct run_call call = {.client = client_of(r, o),
+    const struct run_call call = {.client = client_of(o),
                                   .node = o->node,
                                   .bound = true,
                                   .change = &o->change,
                                   .newcomer = o->subject,
                                   .timeout_us = run_elections(r, TIMEOUT_ELECTIONS)};
     o->waits = true;
-    o->floor = r->told;
+    o->floor = o->all->told;
     sleep_us(r, o, call.timeout_us + PATIENCE_US);
     r->world->ops->call(r->world, &call);
 }
@@ -101,57 +119,70 @@ static void ask_next_node(struct run *r, struct run_operator *o)
     sleep_us(r, o, REPEAT_US);
 }
 
-bool run_change(struct run *r, uint32_t node, const struct scenario_step *step)
+/* Returns false if all operators are busy. */
+static bool step(struct workload *w, uint32_t node, const struct scenario_step *asked)
 {
-    for (uint32_t i = 0; i < RUN_OPERATORS_MAX; i++) {
-        struct run_operator *o = &r->operators[i];
+    struct operators *all = (struct operators *) w;
+    for (uint32_t i = 0; i < RUN_OPERATORS_MAX && scenario_step_reconfigures(asked->kind); i++) {
+        struct run_operator *o = &all->at[i];
         if (o->state == OPERATOR_FREE) {
-            *o = (struct run_operator){.state = OPERATOR_READS,
-                                       .step = *step,
+            *o = (struct run_operator){.all = all,
+                                       .state = OPERATOR_READS,
+                                       .step = *asked,
                                        .subject = node,
-                                       .node = step->b != 0 ? step->b : node};
-            sleep_us(r, o, 0);
+                                       .node = asked->b != 0 ? asked->b : node};
+            sleep_us(w->run, o, 0);
             return true;
         }
     }
     return false;
 }
 
-void run_operators_turn(struct run *r, uint64_t now)
+static void turn(struct workload *w, uint64_t now)
 {
+    struct operators *all = (struct operators *) w;
+    struct run *r = w->run;
     for (uint32_t i = 0; i < RUN_OPERATORS_MAX && !run_over(r); i++) {
-        struct run_operator *o = &r->operators[i];
+        struct run_operator *o = &all->at[i];
         if (o->state == OPERATOR_FREE || o->wake_us > now) {
             continue;
         }
         if (o->waits) {
-            r->world->ops->cancel(r->world, client_of(r, o));
+            r->world->ops->cancel(r->world, client_of(o));
             o->waits = false;
             ask_next_node(r, o);
         } else if (o->state == OPERATOR_ACTS) {
             o->state = OPERATOR_CONFIRMS;
             ask_next_node(r, o);
-            run_member_changed(r, o);
+            member_changed(r, o);
         } else {
             call(r, o);
         }
     }
 }
 
-uint64_t run_operators_due(const struct run *r)
+static uint64_t due(const struct workload *w)
 {
+    const struct operators *all = (const struct operators *) w;
     uint64_t due_us = UINT64_MAX;
     for (uint32_t i = 0; i < RUN_OPERATORS_MAX; i++) {
-        if (r->operators[i].state != OPERATOR_FREE) {
-            due_us = u64_min(due_us, r->operators[i].wake_us);
+        if (all->at[i].state != OPERATOR_FREE) {
+            due_us = u64_min(due_us, all->at[i].wake_us);
         }
     }
     return due_us;
 }
 
-bool run_operators_idle(const struct run *r)
+static bool busy(const struct workload *w)
 {
-    return run_operators_due(r) == UINT64_MAX;
+    return due(w) != UINT64_MAX;
+}
+
+static void phase_ends(struct workload *w)
+{
+    if (w->run->phase == PHASE_STRICT && busy(w)) {
+        run_fail(w->run, "R11", "the core does not answer a reconfiguration request");
+    }
 }
 
 /* Answers. */
@@ -227,7 +258,7 @@ static void take_read(struct run *r, struct run_operator *o, const struct run_co
                  o->node, told->number, o->floor);
     }
     o->change = change_of(o, &r->configurations[told->number]);
-    o->change.id = ++r->changes;
+    o->change.id = ++o->all->changes;
     o->state = OPERATOR_CHANGES;
     sleep_us(r, o, 0);
 }
@@ -268,8 +299,10 @@ static void take_outcome(struct run *r, struct run_operator *o, const struct run
     }
 }
 
-void run_operator_answered(struct run *r, struct run_operator *o, const struct run_answer *answer)
+static void answered(struct workload *w, uint32_t index, const struct run_answer *answer)
 {
+    struct run *r = w->run;
+    struct run_operator *o = &((struct operators *) w)->at[index];
     const struct run_configuration *told = &answer->configuration;
     bool reads = o->state == OPERATOR_READS;
     ASSERT(o->waits);
@@ -287,10 +320,27 @@ void run_operator_answered(struct run *r, struct run_operator *o, const struct r
                  o->node, err_name(answer->err), answer->text == NULL ? "" : answer->text);
         return;
     }
-    r->told = (uint32_t) u64_max(r->told, told->number);
+    o->all->told = (uint32_t) u64_max(o->all->told, told->number);
     if (reads) {
         take_read(r, o, told);
     } else {
         take_outcome(r, o, answer);
     }
+}
+
+static const struct workload_ops OPS = {
+    .name = "operators",
+    .first_client = SCENARIO_CLIENTS_MAX,
+    .clients_max = RUN_OPERATORS_MAX,
+    .due = due,
+    .turn = turn,
+    .answered = answered,
+    .step = step,
+    .phase_ends = phase_ends,
+    .busy = busy,
+};
+
+struct workload *operators_new(struct run *r)
+{
+    return workload_new(r, &OPS, sizeof(struct operators));
 }

@@ -8,13 +8,14 @@
  * A new kind of operation is a line in SCENARIO_OP_MAP, its keys in `choose`, its request in
  * run_call.c and its answer in run_answer.c.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "kv/state/session/session.h"
 #include "lab/run/call_log.h"
-#include "lab/run/run_internal.h"
+#include "lab/run/workloads/client_internal.h"
 #include "lab/run/zipf.h"
 #include "lab/scenario/site.h"
 
@@ -26,34 +27,6 @@ enum {
     PAST_ONE_IN = 25,
     PAST_MAX = SESSION_ANSWERS / 2, /* what is kept for certain, with some under way */
 };
-
-uint32_t run_keys_of(const struct run *r, uint8_t space)
-{
-    uint32_t keys = r->scenario->keys;
-    if (space == KEY_USER) {
-        return r->scenario->users > 0 ? RIGHTS_KEYS : 0;
-    }
-    if (space == KEY_LEASED) {
-        return HOLDER_KEYS * r->scenario->holders;
-    }
-    if (space == KEY_LIST) {
-        return (uint32_t) u64_min((keys + 1) / 2, LISTS_MAX);
-    }
-    return space == KEY_REGISTER ? keys : (keys + 3) / 4;
-}
-
-bool run_op_writes(const struct run_op *op)
-{
-    switch (op->kind) {
-    case SCENARIO_OP_GET:
-    case SCENARIO_OP_LOCAL:
-        return false;
-    case SCENARIO_OP_TXN:
-        return op->variant != TXN_READ;
-    default:
-        return true;
-    }
-}
 
 static bool is_local(const struct run *r, const struct run_op *op)
 {
@@ -84,13 +57,13 @@ static bool is_free(const struct run_client *c)
  * the next one of the keys that all clients share. */
 static bool has_chore(struct run *r, struct run_client *c)
 {
-    if (c->finals == 0 && r->keys.unread > 0) {
-        c->finals = r->keys.unread--;
+    if (c->finals == 0 && c->all->keys.unread > 0) {
+        c->finals = c->all->keys.unread--;
     }
     if (run_now(r) >= r->scenario->preload_us) {
         c->preloads = 0; /* if keys are missing, the run is void */
-    } else if (c->preloads == 0 && r->keys.unclaimed > 0) {
-        c->preloads = r->keys.unclaimed--;
+    } else if (c->preloads == 0 && c->all->keys.unclaimed > 0) {
+        c->preloads = c->all->keys.unclaimed--;
     }
     return c->finals > 0 || c->preloads > 0;
 }
@@ -142,9 +115,9 @@ static uint64_t exponential(struct rng *rng)
 }
 
 /* The moments of calls are a Poisson process: they depend on no answer. */
-static void next_moment(struct run *r)
+static void next_moment(const struct run *r, struct key_clients *all)
 {
-    r->moment_us += exponential(&r->rate_rng) * 1000000 / r->scenario->rate >> 32;
+    all->moment_us += exponential(&all->rate_rng) * 1000000 / r->scenario->rate >> 32;
 }
 
 /* What. */
@@ -215,9 +188,9 @@ static void choose_final(struct run *r, struct run_client *c)
 {
     uint32_t number = --c->finals;
     uint8_t space = 0;
-    if (r->keys.many) {
-        c->op =
-            (struct run_op){.kind = SCENARIO_OP_GET, .final = true, .key = r->keys.called[number]};
+    if (c->all->keys.many) {
+        c->op = (struct run_op){
+            .kind = SCENARIO_OP_GET, .final = true, .key = c->all->keys.called[number]};
         c->finals = 0;
         return;
     }
@@ -226,24 +199,6 @@ static void choose_final(struct run *r, struct run_client *c)
         ASSERT(space < KEY_SPACES);
     }
     c->op = (struct run_op){.kind = SCENARIO_OP_GET, .final = true, .key = {space, number}};
-}
-
-bool run_is_well(const struct run *r, uint32_t node)
-{
-    return (r->scenario->mode == SCENARIO_SAFETY || r->scenario->core[node]) && run_serves(r, node);
-}
-
-uint32_t run_any_node(const struct run *r, struct rng *rng)
-{
-    uint32_t nodes = r->scenario->nodes;
-    uint32_t id = (uint32_t) rng_between(rng, 1, nodes);
-    for (uint32_t i = 0; i < nodes; i++, id = id % nodes + 1) {
-        bool known = r->nodes[id].id != 0 && (r->nodes[id].up || run_is_member(r, id));
-        if (r->phase == PHASE_STRICT || r->stopping ? run_is_well(r, id) : known) {
-            break;
-        }
-    }
-    return id;
 }
 
 /* Clients stay at their sites until the faults end. */
@@ -309,10 +264,10 @@ static void call(struct run *r, struct run_client *c)
                             .local = local,
                             .caller = run_root(r),
                             .current = !local && c->op.sequence == 0,
-                            .timeout_us = r->phase == PHASE_STRICT ? r->strict_timeout_us
+                            .timeout_us = r->phase == PHASE_STRICT ? run_strict_timeout_us(r)
                                                                    : r->scenario->timeout_us};
     if (!call.again) { /* an earlier attempt may be answered */
-        c->op.floor_revision = r->revision_floor;
+        c->op.floor_revision = r->values->revision_floor;
     }
     if (c->session != 0 && call.writes) {
         call.session = c->session;
@@ -341,7 +296,7 @@ static void call(struct run *r, struct run_client *c)
 static void travel(struct run *r, struct run_client *c)
 {
     const struct scenario_sites *sites = &r->scenario->sites;
-    c->node = run_nearest_node(r, c);
+    c->node = run_nearest_node(r, c->id, c->failures);
     uint64_t trip_us = sites_round_trip_us(sites, sites_of_client(sites, c->id), c->node);
     if (trip_us == 0) {
         call(r, c);
@@ -376,19 +331,19 @@ static void begin(struct run *r, struct run_client *c)
 }
 
 /* With a rate: a call takes one of the clients that are free, if there is one. */
-static void begin_any(struct run *r)
+static void begin_any(struct run *r, struct key_clients *all)
 {
     uint32_t free_ones[SCENARIO_CLIENTS_MAX];
     uint32_t count = 0;
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        if (is_free(&r->clients[i])) {
+        if (is_free(&all->at[i])) {
             free_ones[count++] = i;
         }
     }
     if (count == 0) {
         run_count(r, COUNT_MISSED);
     } else {
-        begin(r, &r->clients[free_ones[rng_below(&r->rate_rng, count)]]);
+        begin(r, &all->at[free_ones[rng_below(&all->rate_rng, count)]]);
     }
 }
 
@@ -410,7 +365,7 @@ static void drop_op(struct run *r, struct run_client *c)
     }
     run_op_end(r, c, unknown ? HIST_UNKNOWN : HIST_FAIL);
     if (unknown && c->op.sequence == 0) {
-        c->name = ++r->names;
+        c->name = ++c->all->names;
         c->sequence++; /* the old one may still be applied */
     }
     think(r, c);
@@ -436,23 +391,6 @@ static bool may_retry(const struct run *r, struct run_client *c)
         return false;
     }
     return rng_chance(&c->rng, r->scenario->retry_percent, 100);
-}
-
-bool run_unavailable(int err)
-{
-    switch (err) {
-    case ERR_NOT_BEGUN:
-    case ERR_DISK_HANGS:
-    case ERR_STOPPED:
-    case ERR_UNREADABLE:
-    case ERR_TIMEOUT:
-    case ERR_NO_LEADER:
-    case ERR_TOO_MANY_REQUESTS:
-    case ERR_UNREACHABLE: /* the world's own: the node is down */
-        return true;
-    default:
-        return false;
-    }
 }
 
 /* What a call may be answered with besides OK. */
@@ -481,7 +419,7 @@ static void over_well(struct run *r, struct run_client *c)
     c->failures = 0;
     if (c->preloads > 0) {
         c->preloads = 0;
-        r->keys.unloaded -= run_now(r) <= r->scenario->preload_us ? 1 : 0;
+        c->all->keys.unloaded -= run_now(r) <= r->scenario->preload_us ? 1 : 0;
     }
     if (c->op.final) {
         run_progress(r);
@@ -558,21 +496,10 @@ static bool lost_swap(const struct run *r, const struct run_op *op)
            !history_get(r->history, op->number)->ok;
 }
 
-void run_answered(struct run *r, uint32_t client, const struct run_answer *answer)
+static void answered(struct workload *w, uint32_t index, const struct run_answer *answer)
 {
-    if (client >= RUN_USERS_FIRST) {
-        run_user_answered(r, &r->users[client - RUN_USERS_FIRST], answer);
-        return;
-    }
-    if (client >= RUN_HOLDERS_FIRST) {
-        run_holder_answered(r, &r->holders[client - RUN_HOLDERS_FIRST], answer);
-        return;
-    }
-    if (client >= SCENARIO_CLIENTS_MAX) {
-        run_operator_answered(r, &r->operators[client - SCENARIO_CLIENTS_MAX], answer);
-        return;
-    }
-    struct run_client *c = &r->clients[client];
+    struct run *r = w->run;
+    struct run_client *c = &((struct key_clients *) w)->at[index];
     ASSERT(c->state == CLIENT_WAITS);
     c->node = answer->node;
     if (answer->err == ERR_COMPACTED && c->op.kind == SCENARIO_OP_COMPACT) {
@@ -614,64 +541,17 @@ void run_answered(struct run *r, uint32_t client, const struct run_answer *answe
 
 /* All clients. */
 
-void run_clients_begin(struct run *r)
+static void turn(struct workload *w, uint64_t now)
 {
-    r->moment_us = u64_max(run_now(r), scenario_workload_us(r->scenario));
-    r->warm_up_us = scenario_warm_up_us(r->scenario);
+    struct key_clients *all = (struct key_clients *) w;
+    struct run *r = w->run;
+    while (by_rate(r) && all->moment_us <= now && !run_over(r)) {
+        next_moment(r, all);
+        begin_any(r, all);
+    }
     for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        struct run_client *c = &r->clients[i];
-        c->id = i;
-        c->known = run_keys_known(&r->keys, i);
-        c->name = ++r->names;
-        rng_init(&c->rng, r->scenario->seed ^ UINT64_C(0x636c69656e74) ^ (uint64_t) i << 50);
-        if (r->world->names && rng_chance(&c->rng, 3, 4)) {
-            new_session(c);
-        }
-        think(r, c);
-        c->wake_us = u64_max(c->wake_us, r->scenario->answers_us);
-    }
-    for (uint32_t i = 0; i < r->scenario->streams; i++) {
-        r->streams[i].number = i;
-        rng_init(&r->streams[i].rng,
-                 r->scenario->seed ^ UINT64_C(0x7761746368) ^ (uint64_t) i << 50);
-    }
-    for (uint32_t i = 0; i < r->scenario->holders; i++) {
-        r->holders[i].number = i;
-        rng_init(&r->holders[i].rng,
-                 r->scenario->seed ^ UINT64_C(0x6c65617365) ^ (uint64_t) i << 50);
-    }
-    run_users_begin(r);
-    if (by_rate(r)) {
-        next_moment(r);
-    }
-}
-
-void run_clients_release(struct run *r)
-{
-    for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        for (uint32_t key = 0; key < LISTS_MAX; key++) {
-            free(r->clients[i].list_text[key]);
-        }
-    }
-    for (uint32_t i = 0; i < r->scenario->users; i++) {
-        arena_release(&r->users[i].arena);
-    }
-}
-
-void run_clients_turn(struct run *r, uint64_t now)
-{
-    if (now >= r->warm_up_us) {
-        r->warm_up_us = UINT64_MAX;
-        r->result->warm_cpu_leader_us = r->result->cpu_leader_us;
-        run_count_world(r, r->result->warm_counts);
-    }
-    while (by_rate(r) && r->moment_us <= now && !run_over(r)) {
-        next_moment(r);
-        begin_any(r);
-    }
-    for (uint32_t i = 0; i < r->scenario->clients && !run_over(r); i++) {
-        struct run_client *c = &r->clients[i];
-        if (c->wake_us > now || c->state == CLIENT_DONE) {
+        struct run_client *c = &all->at[i];
+        if (c->wake_us > now || c->state == CLIENT_DONE || run_over(r)) {
             continue;
         }
         if (c->state == CLIENT_THINKS) {
@@ -682,92 +562,144 @@ void run_clients_turn(struct run *r, uint64_t now)
             leave(r, c);
         }
     }
-    for (uint32_t i = 0; i < r->scenario->streams && !run_over(r); i++) {
-        if (r->streams[i].wake_us <= now) {
-            run_stream_turn(r, &r->streams[i]);
-        }
-    }
-    for (uint32_t i = 0; i < r->scenario->holders && !run_over(r); i++) {
-        if (r->holders[i].wake_us <= now) {
-            run_holder_turn(r, &r->holders[i]);
-        }
-    }
-    for (uint32_t i = 0; i < r->scenario->users && !run_over(r); i++) {
-        if (r->users[i].wake_us <= now) {
-            run_user_turn(r, &r->users[i]);
-        }
-    }
 }
 
-uint64_t run_clients_due(const struct run *r)
+static uint64_t due(const struct workload *w)
 {
-    uint64_t due_us = by_rate(r) ? r->moment_us : UINT64_MAX;
-    for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        due_us = u64_min(due_us, r->clients[i].wake_us);
-    }
-    for (uint32_t i = 0; i < r->scenario->streams; i++) {
-        due_us = u64_min(due_us, r->streams[i].wake_us);
-    }
-    for (uint32_t i = 0; i < r->scenario->holders; i++) {
-        due_us = u64_min(due_us, r->holders[i].wake_us);
-    }
-    for (uint32_t i = 0; i < r->scenario->users; i++) {
-        due_us = u64_min(due_us, r->users[i].wake_us);
+    const struct key_clients *all = (const struct key_clients *) w;
+    uint64_t due_us = by_rate(w->run) ? all->moment_us : UINT64_MAX;
+    for (uint32_t i = 0; i < w->run->scenario->clients; i++) {
+        due_us = u64_min(due_us, all->at[i].wake_us);
     }
     return due_us;
 }
 
-void run_clients_think(struct run *r)
+static bool busy(const struct workload *w)
 {
-    for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        if (is_free(&r->clients[i])) {
-            think(r, &r->clients[i]);
+    for (uint32_t i = 0; i < w->run->scenario->clients; i++) {
+        if (((const struct key_clients *) w)->at[i].state != CLIENT_DONE) {
+            return true;
         }
     }
+    return false;
 }
 
-void run_clients_stop(struct run *r)
+/* The keys are read once more. */
+static void read_back(struct run *r, struct key_clients *all)
 {
-    r->stopping = true;
-    for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        struct run_client *c = &r->clients[i];
-        if (c->state == CLIENT_THINKS && !c->again) {
-            think(r, c);
-        }
-    }
-}
-
-void run_clients_leave(struct run *r)
-{
-    for (uint32_t i = 0; i < r->scenario->clients && !run_over(r); i++) {
-        if (r->clients[i].state == CLIENT_WAITS) {
-            leave(r, &r->clients[i]);
-        }
-    }
-}
-
-bool run_clients_idle(const struct run *r)
-{
-    for (uint32_t i = 0; i < r->scenario->clients; i++) {
-        if (r->clients[i].state != CLIENT_DONE) {
-            return false;
-        }
-    }
-    return run_operators_idle(r);
-}
-
-void run_clients_final(struct run *r)
-{
-    if (r->keys.many) {
-        r->keys.unread = r->keys.called_count;
+    if (all->keys.many) {
+        all->keys.unread = all->keys.called_count;
         for (uint32_t i = 0; i < r->scenario->clients; i++) {
-            think(r, &r->clients[i]);
+            think(r, &all->at[i]);
         }
         return;
     }
-    struct run_client *c = &r->clients[0];
+    struct run_client *c = &all->at[0];
     for (uint8_t space = 0; space < KEY_LEASED && r->scenario->clients > 0; space++) {
         c->finals += run_keys_of(r, space);
     }
     think(r, c);
+}
+
+static void phase_begins(struct workload *w)
+{
+    struct key_clients *all = (struct key_clients *) w;
+    struct run *r = w->run;
+    bool stops = r->phase == PHASE_SETTLE || r->phase == PHASE_DRAIN;
+    for (struct run_client *c = all->at; c < all->at + r->scenario->clients; c++) {
+        if (r->phase == PHASE_FAULTS) {
+            think(r, c);
+            c->wake_us = u64_max(c->wake_us, r->scenario->answers_us);
+        } else if (r->phase == PHASE_STRICT) {
+            c->strict_base = c->answered;
+        } else if ((stops && c->state == CLIENT_THINKS && !c->again) ||
+                   (r->phase == PHASE_GRACE && is_free(c))) { /* The rate ends with the faults. */
+            think(r, c);
+        }
+    }
+    if (by_rate(r)) {
+        all->moment_us = u64_max(run_now(r), scenario_workload_us(r->scenario));
+        next_moment(r, all);
+    } else if (r->phase == PHASE_READ_BACK) {
+        read_back(r, all);
+    } else if (r->phase == PHASE_OVER && !r->result->red && all->keys.unloaded > 0) {
+        (void) snprintf(r->result->unmet, sizeof r->result->unmet,
+                        "preload: %" PRIu32 " of %" PRIu32 " keys were not written in time",
+                        all->keys.unloaded, r->scenario->keys);
+    }
+}
+
+/* If every write was answered, each revision but the first belongs to one of them. That shows a
+ * lost or doubled write even if nobody read its key before the next one. Leases, users and floods
+ * make revisions that nobody counts. */
+static void check_revisions(struct run *r, const struct key_clients *all)
+{
+    if (r->scenario->answers_us != 0 && r->scenario->holders + r->scenario->users == 0 &&
+        r->scenario->options[OPTION_FLOOD] == 0 && all->revisions > 0 &&
+        r->values->revision_floor != all->revisions + 1) {
+        run_fail(r, "K2", "%" PRId64 " writes made %" PRId64 " revisions", all->revisions,
+                 r->values->revision_floor - 1);
+    }
+}
+
+static void phase_ends(struct workload *w)
+{
+    struct key_clients *all = (struct key_clients *) w;
+    struct run *r = w->run;
+    for (struct run_client *c = all->at; c < all->at + r->scenario->clients && !run_over(r); c++) {
+        if (r->phase == PHASE_GRACE && c->state == CLIENT_WAITS) {
+            leave(r, c); /* It may wait at a node that nobody promises anything of. */
+        } else if (r->phase == PHASE_STRICT && c->answered == c->strict_base) {
+            run_fail(r, "R11",
+                     "client %u had no call answered for %" PRIu64
+                     " us; the last one, to node %u: %s",
+                     c->id, run_elections(r, r->world->strict), c->node, c->last);
+        }
+    }
+    if (r->phase == PHASE_READ_BACK) {
+        check_revisions(r, all);
+    }
+}
+
+static void release(struct workload *w)
+{
+    struct key_clients *all = (struct key_clients *) w;
+    for (uint32_t i = 0; i < w->run->scenario->clients; i++) {
+        for (uint32_t key = 0; key < LISTS_MAX; key++) {
+            free(all->at[i].list_text[key]);
+        }
+    }
+    run_keys_release(&all->keys);
+}
+
+static const struct workload_ops OPS = {
+    .name = "clients",
+    .clients_max = SCENARIO_CLIENTS_MAX,
+    .due = due,
+    .turn = turn,
+    .answered = answered,
+    .phase_begins = phase_begins,
+    .phase_ends = phase_ends,
+    .busy = busy,
+    .release = release,
+};
+
+struct workload *key_clients_new(struct run *r)
+{
+    uint32_t count = (uint32_t) u64_max(r->scenario->clients, 1); /* read_back uses the first. */
+    struct key_clients *all = workload_new(r, &OPS, sizeof *all + count * sizeof *all->at);
+    run_keys_init(&all->keys, r->scenario);
+    rng_init(&all->rate_rng, r->scenario->seed ^ UINT64_C(0x72617465));
+    for (uint32_t i = 0; i < count; i++) {
+        struct run_client *c = &all->at[i];
+        c->all = all;
+        c->id = i;
+        c->known = run_keys_known(&all->keys, i);
+        c->name = ++all->names;
+        workload_seed(r, &c->rng, 0x636c69656e74, i);
+        if (r->world->names && rng_chance(&c->rng, 3, 4)) {
+            new_session(c);
+        }
+    }
+    return &all->workload;
 }

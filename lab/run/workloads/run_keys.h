@@ -10,16 +10,7 @@
 #ifndef SYNOD_LAB_RUN_RUN_KEYS_H
 #define SYNOD_LAB_RUN_RUN_KEYS_H
 
-#include "lab/scenario/scenario.h"
-
-/* Keys: registers r0 r1 .., lists l0 .., pairs t0a t0b .. that transactions use, leased e00 ..,
- * u0 .. of users */
-enum key_space { KEY_REGISTER, KEY_LIST, KEY_PAIR_A, KEY_PAIR_B, KEY_LEASED, KEY_USER, KEY_SPACES };
-
-struct run_key {
-    uint8_t space; /* enum key_space */
-    uint32_t number;
-};
+#include "lab/run/core/run_values.h"
 
 struct run_keys {
     bool many;              /* there are more than SCENARIO_FEW_KEYS */

@@ -6,49 +6,80 @@
  * not come before the TTL is over, counted from when the last acknowledged renewal was sent.
  *
  * A call without an answer may take effect at any later time. So a holder uses an id again only if
- * it knows the outcome of each grant and revoke, and it puts a key only if that is as last seen.
- *
- * An unmanaged store has unknown clocks, and leases of others. There, a holder only grants a lease,
- * attaches its keys and revokes it, so that the ledger can check that the keys go together.
+ * it knows the outcome of each grant and revoke.
  */
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "kv/state/request.h"
-#include "lab/run/run_internal.h"
+#include "lab/run/core/run_outage.h"
+#include "lab/run/workloads/lease_caller.h"
+#include "lab/run/workloads/workload.h"
 #include "lab/support/api_make.h"
-#include "lab/support/ask.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 enum {
-    SECOND_US = 1000000,
-    TTL_MAX = 3,        /* seconds that a holder asks for */
-    BEAT_US = 200000,   /* holders often call together, at one node, so renewals share a command */
     ROUNDING_US = 1000, /* of the nodes' clocks */
     EXPIRY_ELECTIONS = 15, /* election timeouts that grace, deference and the expiry may take */
-    REST_OPERATIONS = 50, /* an unmanaged holder rests while the clients start this many */
+};
+
+/* Its times are those of the fastest clock. */
+struct run_lease {
+    int64_t id;  /* 0: a node will choose one */
+    int64_t ttl; /* seconds; 0: it is not granted */
+    bool abandoned;
+    int64_t attached[HOLDER_KEYS]; /* at these revisions; 0: not for certain */
+    uint64_t promised_us;          /* it lives until then */
+    uint64_t spared_us;            /* and until then, because of an outage (K11) */
+    uint64_t renewed_well_us;      /* run_well_us when its last renewal was answered (K12) */
+    bool in_doubt;                 /* a renewal had no answer, and may be applied at any time */
+    uint64_t ended_us;             /* when its end showed first; 0: not yet */
+};
+
+struct run_holder {
+    struct lease_holders *all;
+    struct lease_caller caller;
+    struct rng rng;
+    struct run_lease lease;
+    uint64_t sent_us;      /* by the fastest clock */
+    uint64_t sent_well_us; /* run_well_us at that moment */
+    bool overdue;          /* the call began when all leases had to be gone */
+    bool none_listed;      /* PHASE_DRAIN: it has seen that no lease is left, */
+    bool done;             /* and then that no key is */
+};
+
+struct lease_holders {
+    struct workload workload;
+    struct run_holder at[SCENARIO_HOLDERS_MAX];
+    int64_t ppm[SCENARIO_NODES_MAX + 1]; /* by node: the drift of its clock */
+    uint64_t fastest_us, fastest_at_us;  /* what the fastest clock showed, and when */
 };
 
 /* A clock that no node's outruns: it has the highest rate, and makes the jumps of all. */
-static uint64_t fastest_us(const struct run *r)
+static uint64_t fastest_us(const struct lease_holders *all)
 {
+    const struct run *r = all->workload.run;
     int64_t ppm = 0;
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
-        ppm = r->ppm[i] > ppm ? r->ppm[i] : ppm;
+        ppm = all->ppm[i] > ppm ? all->ppm[i] : ppm;
     }
-    return r->fastest_us + (run_now(r) - r->fastest_at_us) * (uint64_t) (1000000 + ppm) / 1000000;
+    return all->fastest_us +
+           (run_now(r) - all->fastest_at_us) * (uint64_t) (1000000 + ppm) / 1000000;
 }
 
-void run_clock_fault(struct run *r, uint32_t node, const struct scenario_step *step)
+static bool step(struct workload *w, uint32_t node, const struct scenario_step *fault)
 {
-    r->fastest_us = fastest_us(r);
-    r->fastest_at_us = run_now(r);
-    if (step->kind == STEP_CLOCK_JUMP) {
-        r->fastest_us += (uint64_t) step->amount;
-    } else {
-        r->ppm[node] = step->amount;
+    struct lease_holders *all = (struct lease_holders *) w;
+    if (fault->kind == STEP_CLOCK_JUMP || fault->kind == STEP_CLOCK_DRIFT) {
+        all->fastest_us = fastest_us(all);
+        all->fastest_at_us = run_now(w->run);
     }
+    if (fault->kind == STEP_CLOCK_JUMP) {
+        all->fastest_us += (uint64_t) fault->amount;
+    } else if (fault->kind == STEP_CLOCK_DRIFT) {
+        all->ppm[node] = fault->amount;
+    }
+    return false;
 }
 
 /* What must hold. */
@@ -68,11 +99,12 @@ static void judge(struct run *r, const struct run_lease *l)
     }
 }
 
-void run_holders_spare(struct run *r, uint64_t noticed_us)
+static void on_outage_end(void *ctx, uint64_t noticed_us)
 {
-    uint64_t now = fastest_us(r);
-    for (uint32_t i = 0; i < r->scenario->holders; i++) {
-        struct run_lease *l = &r->holders[i].lease;
+    struct lease_holders *all = ctx;
+    uint64_t now = fastest_us(all);
+    for (uint32_t i = 0; i < all->workload.run->scenario->holders; i++) {
+        struct run_lease *l = &all->at[i].lease;
         if (l->promised_us + noticed_us > now && l->ended_us == 0) {
             l->spared_us = now + (uint64_t) l->ttl * SECOND_US;
         }
@@ -92,21 +124,23 @@ static void judge_survival(struct run *r, const struct run_holder *h)
     }
 }
 
-static void ended(struct run *r, struct run_lease *l)
+static void ended(struct run *r, struct run_holder *h)
 {
+    struct run_lease *l = &h->lease;
     if (l->ended_us == 0) {
-        l->ended_us = fastest_us(r);
+        l->ended_us = fastest_us(h->all);
         r->result->counts[COUNT_EXPIRED] += l->promised_us != 0 ? 1 : 0;
         judge(r, l);
     }
 }
 
-void run_holder_misses(struct run *r, struct run_key key, int64_t revision)
+static void on_key_missing(void *ctx, struct run_key key, int64_t revision)
 {
-    struct run_lease *l = &r->holders[key.number / HOLDER_KEYS].lease;
-    int64_t attached = l->attached[key.number % HOLDER_KEYS];
+    struct lease_holders *all = ctx;
+    struct run_holder *h = &all->at[key.number / HOLDER_KEYS];
+    int64_t attached = h->lease.attached[key.number % HOLDER_KEYS];
     if (attached != 0 && revision > attached) {
-        ended(r, l);
+        ended(all->workload.run, h);
     }
 }
 
@@ -115,12 +149,12 @@ static void take_ttl(struct run *r, struct run_holder *h, int64_t ttl)
 {
     struct run_lease *l = &h->lease;
     if (ttl == 0) {
-        ended(r, l);
+        ended(r, h);
         *l = (struct run_lease){.id = l->id};
     } else if (ttl != l->ttl || (l->ended_us != 0 && l->ended_us < h->sent_us)) {
         run_fail(r, "K6", "lease %" PRId64 " %s", l->id,
                  ttl != l->ttl ? "has a different TTL than was granted" : "outlives its key");
-    } else if (h->tag != TAG_LEASE_TTL) {
+    } else if (h->caller.tag != TAG_LEASE_TTL) {
         l->promised_us = h->sent_us + (uint64_t) ttl * SECOND_US;
         l->renewed_well_us = run_well_us(r);
         run_count(r, COUNT_RENEWED);
@@ -141,12 +175,12 @@ uint64_t run_leases_bound_us(const struct run *r)
 static void take_remains(struct run *r, struct run_holder *h, size_t count)
 {
     if (count == 0) {
-        h->done = h->tag == TAG_RANGE;
+        h->done = h->caller.tag == TAG_RANGE;
         h->none_listed = true;
     } else if (h->overdue) {
         run_fail(r, "K6", "%zu %s still there although the cluster has been healthy for "
                           "%" PRIu64 " us",
-                 count, h->tag == TAG_RANGE ? "leased keys are" : "leases are",
+                 count, h->caller.tag == TAG_RANGE ? "leased keys are" : "leases are",
                  run_leases_bound_us(r));
     }
 }
@@ -155,41 +189,9 @@ static void take_remains(struct run *r, struct run_holder *h, size_t count)
 
 static void take_attach(struct run *r, struct run_holder *h, const ProtobufCMessage *response)
 {
-    const struct ledger_witness who = {"the answer to a lease holder", "K4"};
-    uint32_t k = h->key.number % HOLDER_KEYS;
-    struct told told;
-    told_of(response, &told);
-    const struct ledger_cell at = {told.revision, run_ledger_key(r, h->key)};
-    if (!run_ledger_has(r, at.revision, who.name)) {
-        return;
-    }
-    h->mods[k] = told.succeeded ? at.revision : told.keys[0].mod;
-    if (told.succeeded) {
-        h->lease.attached[k] = at.revision;
-        ledger_acknowledge(r->ledger.checker, at, h->put, who);
-        return;
-    }
-    if (!told.keys[0].there) {
-        run_holder_misses(r, h->key, at.revision);
-    }
-    if (r->world->unmanaged) { /* A script may evict a node's session, which is K2's exception. */
-        ledger_refuse_put(r->ledger.checker, h->put);
-    }
-    run_ledger_show(r, at, told.keys[0].kv, who);
-}
-
-static void take_revoke(struct run *r, struct run_holder *h,
-                        const Api__LeaseRevokeResponse *response)
-{
-    const struct ledger_witness who = {"the answer to a revoke", "K6"};
-    int64_t revision = response->header == NULL ? 0 : response->header->revision;
-    h->has_revoked = true;
-    for (uint32_t k = 0; k < HOLDER_KEYS; k++) {
-        const struct run_key key = {KEY_LEASED, h->number * HOLDER_KEYS + k};
-        if (h->lease.attached[k] != 0 && run_ledger_has(r, revision, who.name)) {
-            run_ledger_show(r, (struct ledger_cell){revision, run_ledger_key(r, key)}, NULL, who);
-            h->mods[k] = 0;
-        }
+    int64_t revision = lease_caller_attached(r, &h->caller, response, h->lease.attached);
+    if (h->caller.mods[h->caller.key.number % HOLDER_KEYS] == 0) {
+        on_key_missing(h->all, h->caller.key, revision);
     }
 }
 
@@ -201,7 +203,7 @@ static void take_time_to_live(struct run *r, struct run_holder *h,
         attached += h->lease.attached[k] != 0 ? 1 : 0;
     }
     /* Its seconds are rounded down. */
-    uint64_t end_us = fastest_us(r) + (uint64_t) (response->ttl + 1) * SECOND_US;
+    uint64_t end_us = fastest_us(h->all) + (uint64_t) (response->ttl + 1) * SECOND_US;
     bool too_little = end_us + ROUNDING_US < h->lease.promised_us || response->n_keys < attached;
     if (response->ttl > response->grantedttl || (response->ttl >= 0 && too_little)) {
         run_fail(r, "K6", "lease %" PRId64 " has %" PRId64 " of %" PRId64 " s, and %zu of %zu keys",
@@ -212,7 +214,7 @@ static void take_time_to_live(struct run *r, struct run_holder *h,
 
 static void take_response(struct run *r, struct run_holder *h, const void *response)
 {
-    switch (h->tag) {
+    switch (h->caller.tag) {
     case TAG_LEASE_GRANT:
         h->lease.id = ((const Api__LeaseGrantResponse *) response)->id;
         h->lease.ttl = ((const Api__LeaseGrantResponse *) response)->ttl;
@@ -243,10 +245,10 @@ static void take_response(struct run *r, struct run_holder *h, const void *respo
 static void judge_renewal(struct run *r, const struct run_holder *h, int err)
 {
     const struct scenario *s = r->scenario;
-    uint64_t took_us = fastest_us(r) - h->sent_us;
+    uint64_t took_us = fastest_us(h->all) - h->sent_us;
     bool leaderless = s->leaderless_us != 0 && !engine_has_leader(run_engine(r));
     uint64_t limit_us = leaderless ? s->leaderless_us : s->renewal_us;
-    if (limit_us != 0 && h->tag == TAG_LEASE_RENEW && h->sent_us >= s->answers_us &&
+    if (limit_us != 0 && h->caller.tag == TAG_LEASE_RENEW && h->sent_us >= s->answers_us &&
         (took_us > limit_us || run_unavailable(err))) {
         run_fail(r, "R11",
                  "a renewal of lease %" PRId64 " ended with %s after %" PRIu64 " us, but the "
@@ -255,38 +257,10 @@ static void judge_renewal(struct run *r, const struct run_holder *h, int err)
     }
 }
 
-/* Every second holder rests with its keys attached, so that its lease expires. */
-static void take_unmanaged(struct run *r, struct run_holder *h, const struct run_answer *answer)
+static void answered(struct workload *w, uint32_t index, const struct run_answer *answer)
 {
-    const void *response = answer->response;
-    uint64_t rest_us = 0;
-    if (answer->err == OK && h->tag == TAG_LEASE_GRANT) {
-        h->lease.id = ((const Api__LeaseGrantResponse *) response)->id;
-    } else if (answer->err == OK && h->tag == TAG_TXN) {
-        take_attach(r, h, response);
-        bool expires = h->number % 2 == 1 && h->lease.attached[HOLDER_KEYS - 1] != 0;
-        rest_us = expires ? (TTL_MAX + 1) * SECOND_US : 0;
-    } else {
-        if (answer->err == OK) {
-            take_revoke(r, h, response);
-        }
-        h->lease = (struct run_lease){0};
-    }
-    if (h->lease.id == 0) {
-        rest_us = (uint64_t) REST_OPERATIONS * SECOND_US / r->scenario->rate;
-    }
-    h->tag = 0;
-    h->wake_us = run_now(r);
-    h->rest_us = h->wake_us + rest_us;
-    run_wake(r, h->wake_us);
-}
-
-void run_holder_answered(struct run *r, struct run_holder *h, const struct run_answer *answer)
-{
-    if (r->world->unmanaged) {
-        take_unmanaged(r, h, answer);
-        return;
-    }
+    struct run *r = w->run;
+    struct run_holder *h = &((struct lease_holders *) w)->at[index];
     judge_renewal(r, h, answer->err);
     if (answer->err == OK) {
         take_response(r, h, answer->response);
@@ -294,64 +268,33 @@ void run_holder_answered(struct run *r, struct run_holder *h, const struct run_a
         take_ttl(r, h, 0);
     } else if (!run_unavailable(answer->err) && answer->err != ERR_SESSION_EXPIRED &&
                (answer->err != ERR_NO_SPACE_QUOTA ||
-                (h->tag != TAG_LEASE_GRANT && h->tag != TAG_TXN))) {
+                (h->caller.tag != TAG_LEASE_GRANT && h->caller.tag != TAG_TXN))) {
         run_fail(r, "K6", "node %u answers a call about lease %" PRId64 " with %s %s", answer->node,
                  h->lease.id, err_name(answer->err), answer->text == NULL ? "" : answer->text);
-    } else if (h->tag == TAG_LEASE_GRANT || h->tag == TAG_LEASE_REVOKE) {
+    } else if (h->caller.tag == TAG_LEASE_GRANT || h->caller.tag == TAG_LEASE_REVOKE) {
         h->lease = (struct run_lease){0};
-    } else if (h->tag == TAG_LEASE_RENEW) {
+    } else if (h->caller.tag == TAG_LEASE_RENEW) {
         h->lease.in_doubt = true;
     }
     uint64_t pause_us = rng_between(&h->rng, 1, SECOND_US / 4);
-    uint64_t now = fastest_us(r);
+    uint64_t now = fastest_us(h->all);
     if (now + pause_us < h->lease.promised_us && rng_chance(&h->rng, 1, 12)) {
         pause_us = h->lease.promised_us - now - pause_us / 2; /* a race with the expiry */
     } else if (rng_chance(&h->rng, 3, 4)) {
         pause_us = BEAT_US - run_now(r) % BEAT_US;
     }
-    h->tag = 0;
-    h->wake_us = run_now(r) + pause_us;
-    run_wake(r, h->wake_us);
+    h->caller.tag = 0;
+    h->caller.wake_us = run_now(r) + pause_us;
+    run_wake(r, h->caller.wake_us);
 }
 
 /* Calls. */
 
 static void call(struct run *r, struct run_holder *h, uint8_t tag, const void *request)
 {
-    struct rng beat;
-    rng_init(&beat, r->scenario->seed ^ run_now(r) / BEAT_US);
-    buf_clear(&r->request);
-    int err = pb_pack(request, &r->request);
-    ASSERT(err == OK);
-    h->tag = tag;
-    h->sent_us = fastest_us(r);
+    h->sent_us = fastest_us(h->all);
     h->sent_well_us = run_well_us(r);
-    h->wake_us = run_now(r) + r->scenario->timeout_us + PATIENCE_US;
-    run_count(r, COUNT_CALLS);
-    r->world->ops->call(r->world, &(struct run_call){.client = RUN_HOLDERS_FIRST + h->number,
-                                                     .node = run_any_node(r, &beat),
-                                                     .bound = true,
-                                                     .writes = request_is_command(tag),
-                                                     .current = true,
-                                                     .caller = run_root(r),
-                                                     .tag = tag,
-                                                     .request = buf_bytes(&r->request),
-                                                     .timeout_us = r->scenario->timeout_us});
-}
-
-static void attach(struct run *r, struct run_holder *h, uint32_t k)
-{
-    char text[STORED_KEY_SIZE];
-    h->key = (struct run_key){KEY_LEASED, h->number * HOLDER_KEYS + k};
-    h->put = ++r->value_number;
-    struct bytes key = run_stored_key(r, text, h->key);
-    struct bytes value = run_value_text(r, &r->values[0], h->key, h->put);
-    const struct ledger_request put = {.key = run_ledger_key(r, h->key), .lease = h->lease.id};
-    ledger_send_put(r->ledger.checker, h->put, &put);
-    call(r, h, TAG_TXN,
-         API_TXN(API_IF(API_COMPARE(key, MOD, EQUAL, h->mods[k])),
-                 API_THEN(API_OP(API_PUT(key, value, .lease = h->lease.id))),
-                 API_ELSE(API_OP(API_RANGE(key)))));
+    lease_caller_send(r, &h->caller, tag, request);
 }
 
 static void act(struct run *r, struct run_holder *h)
@@ -364,7 +307,7 @@ static void act(struct run *r, struct run_holder *h)
              API_NEW(LeaseGrantRequest, lease_grant_request, .id = l->id,
                      .ttl = (int64_t) rng_between(&h->rng, 1, TTL_MAX)));
     } else if (percent < 30) {
-        attach(r, h, (uint32_t) rng_below(&h->rng, HOLDER_KEYS));
+        lease_caller_attach(r, &h->caller, (uint32_t) rng_below(&h->rng, HOLDER_KEYS), l->id);
     } else if (percent < 45 || l->abandoned) {
         l->abandoned = l->abandoned || percent < 34;
         call(r, h, TAG_LEASE_TTL,
@@ -380,38 +323,80 @@ static void act(struct run *r, struct run_holder *h)
     }
 }
 
-static void act_unmanaged(struct run *r, struct run_holder *h)
+static void run_holder_turn(struct run *r, struct run_holder *h)
 {
-    const struct run_lease *l = &h->lease;
-    h->done = r->stopping && l->id == 0;
-    if (h->done) {
-        h->wake_us = UINT64_MAX;
-    } else if (!r->stopping && run_now(r) < h->rest_us) {
-        h->wake_us = u64_min(h->rest_us, run_now(r) + SECOND_US / 20);
-    } else if (l->id == 0) {
-        call(r, h, TAG_LEASE_GRANT, API_GRANT(0, TTL_MAX));
-    } else if (r->stopping || l->attached[HOLDER_KEYS - 1] != 0) {
-        call(r, h, TAG_LEASE_REVOKE, API_REVOKE(l->id));
-    } else {
-        attach(r, h, l->attached[0] == 0 ? 0 : 1);
-    }
-}
-
-void run_holder_turn(struct run *r, struct run_holder *h)
-{
-    h->overdue = r->phase == PHASE_DRAIN && run_now(r) > r->well_us + run_leases_bound_us(r);
-    if (h->tag != 0) {
-        r->world->ops->cancel(r->world, RUN_HOLDERS_FIRST + h->number);
-        run_holder_answered(r, h, &(struct run_answer){.err = ERR_TIMEOUT});
-    } else if (r->world->unmanaged) {
-        act_unmanaged(r, h);
+    h->overdue = r->phase == PHASE_DRAIN && run_now(r) > r->phase_us + run_leases_bound_us(r);
+    if (h->caller.tag != 0) {
+        r->world->ops->cancel(r->world, RUN_HOLDERS_FIRST + h->caller.number);
+        answered(&h->all->workload, h->caller.number, &(struct run_answer){.err = ERR_TIMEOUT});
     } else if (!r->stopping) {
         act(r, h);
     } else if (r->phase != PHASE_DRAIN || h->done) {
-        h->wake_us = run_now(r) + SECOND_US / 4;
+        h->caller.wake_us = run_now(r) + SECOND_US / 4;
     } else if (h->none_listed) {
         call(r, h, TAG_RANGE, API_RANGE("e", API_TO("f")));
     } else {
         call(r, h, TAG_LEASE_LIST, API_NEW(LeaseLeasesRequest, lease_leases_request));
     }
+}
+
+static uint64_t due(const struct workload *w)
+{
+    const struct lease_holders *all = (const struct lease_holders *) w;
+    uint64_t due_us = UINT64_MAX;
+    for (uint32_t i = 0; i < w->run->scenario->holders; i++) {
+        due_us = u64_min(due_us, all->at[i].caller.wake_us);
+    }
+    return due_us;
+}
+
+static void turn(struct workload *w, uint64_t now)
+{
+    struct lease_holders *all = (struct lease_holders *) w;
+    for (uint32_t i = 0; i < w->run->scenario->holders && !run_over(w->run); i++) {
+        if (all->at[i].caller.wake_us <= now) {
+            run_holder_turn(w->run, &all->at[i]);
+        }
+    }
+}
+
+static bool drained(struct workload *w, bool late)
+{
+    bool done = true;
+    for (uint32_t i = 0; i < w->run->scenario->holders; i++) {
+        done = done && ((struct lease_holders *) w)->at[i].done;
+    }
+    if (late && !done) {
+        run_fail(w->run, "R11", "the cluster does not list the remaining leases");
+    }
+    return done;
+}
+
+static const struct workload_ops OPS = {
+    .name = "lease holders",
+    .first_client = RUN_HOLDERS_FIRST,
+    .clients_max = SCENARIO_HOLDERS_MAX,
+    .due = due,
+    .turn = turn,
+    .answered = answered,
+    .step = step,
+    .drained = drained,
+};
+
+struct workload *lease_holders_new(struct run *r)
+{
+    if (r->scenario->holders == 0 || r->world->unmanaged) {
+        return NULL;
+    }
+    struct lease_holders *all = workload_new(r, &OPS, sizeof *all);
+    for (uint32_t i = 0; i < r->scenario->holders; i++) {
+        all->at[i].all = all;
+        all->at[i].caller.number = i;
+        workload_seed(r, &all->at[i].rng, 0x6c65617365, i);
+    }
+    r->ledger->on_leased_delete = on_key_missing;
+    r->ledger->ctx = all;
+    r->outages->on_end = on_outage_end;
+    r->outages->ctx = all;
+    return &all->workload;
 }

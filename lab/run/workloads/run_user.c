@@ -3,55 +3,40 @@
  *
  * Users ask for anything about the keys u0 to u3, as whoever they last logged in as. User 0 is the
  * administrator. All other clients are root, but for every second stream of watchers.
- *
- * The chosen log shows where a command takes effect, so it is judged there. For an answer or an
- * event, some state that its node can have had meanwhile must justify it.
  */
-#include <inttypes.h>
-
 #include "base/assert.h"
 #include "kv/state/auth/auth.h"
 #include "kv/state/session/session.h"
-#include "lab/run/run_internal.h"
+#include "lab/run/core/run_ledger.h"
+#include "lab/run/workloads/workload.h"
 #include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 enum { DEPTH_MAX = 3, RANGES_OF_A_ROLE = 3 };
 
+struct run_user {
+    uint32_t number;
+    struct rng rng;
+    uint64_t wake_us;
+    bool waits;
+    struct run_call call; /* the last one */
+    struct rights_ask ask;
+    uint64_t since;     /* no state before this index may judge it */
+    struct arena arena; /* of its request */
+};
+
+struct auth_users {
+    struct workload workload;
+    struct run_user at[SCENARIO_USERS_MAX];
+};
+
 /* What must hold. */
 
-void run_log_command(struct run *r, const struct run_command *c)
+static void answered(struct workload *w, uint32_t index, const struct run_answer *answer)
 {
-    int due = rights_verdict(rights_now(&r->rights), &c->ask);
-    if (due == OK && c->err == OK) {
-        rights_command(&r->rights, c->index, r->ledger.revision, &c->ask);
-    }
-    if (due != (rights_is_refusal(c->err) ? c->err : OK) || (due != OK && c->changed)) {
-        run_fail(r, "K9",
-                 "entry %" PRIu64 " answers the %s of user %" PRIu64 " with %s%s; expected %s",
-                 c->index, ((const ProtobufCMessage *) c->ask.message)->descriptor->short_name,
-                 c->ask.caller.user, err_name(c->err), c->changed ? " and changes the state" : "",
-                 err_name(due));
-    }
-}
-
-void run_user_judge(struct run *r, struct rights_window window, const struct rights_ask *ask,
-                    int verdict, const char *who)
-{
-    run_count(r, verdict == OK ? COUNT_PERMITTED : COUNT_DENIED);
-    if (!rights_sometime(&r->rights, window, ask, verdict)) {
-        run_fail(r, "K9",
-                 "%s gets %s for the %s of user %" PRIu64 "; no state since entry %" PRIu64 " "
-                 "justifies that",
-                 who, err_name(verdict),
-                 ((const ProtobufCMessage *) ask->message)->descriptor->short_name,
-                 ask->caller.user, window.index);
-    }
-}
-
-void run_user_answered(struct run *r, struct run_user *u, const struct run_answer *answer)
-{
+    struct run *r = w->run;
+    struct run_user *u = &((struct auth_users *) w)->at[index];
     struct rights_window window = {u->since, 0, INT64_MAX};
     int err = answer->err;
     if (err == OK && u->ask.tag == TAG_RANGE) {
@@ -101,7 +86,8 @@ static void *any_op(struct run *r, struct run_user *u, uint32_t depth)
     case 0:
     case 1:
         return KEEP(u, API_RANGE(at.key, API_TO(at.end), .serializable = flag,
-                                 .revision = rng_chance(&u->rng, 1, 8) ? r->revision_floor : 0));
+                                 .revision =
+                                     rng_chance(&u->rng, 1, 8) ? r->values->revision_floor : 0));
     case 2:
     case 3:
         return KEEP(u, API_PUT(bytes_of(at.key.data, 2), "v", .prev_kv = flag, .lease = lease));
@@ -146,7 +132,7 @@ static void *any_lease_call(struct run_user *u)
 static void *any_change(struct run *r, struct run_user *u)
 {
     static const uint8_t key[AUTH_KEY_SIZE];
-    const struct rights_user *root = &rights_now(&r->rights)->users[0];
+    const struct rights_user *root = &rights_now(&r->ledger->rights)->users[0];
     uint32_t role_number = (uint32_t) rng_between(&u->rng, 1, RIGHTS_NAMES - 1);
     char *role = (char *) rights_name(role_number);
     char *user = (char *) rights_name((uint32_t) rng_between(&u->rng, 1, RIGHTS_NAMES - 1));
@@ -186,18 +172,6 @@ static void *any_change(struct run *r, struct run_user *u)
 
 /* Calls. */
 
-struct caller run_root(const struct run *r)
-{
-    return (struct caller){.user = r->scenario->users > 0 ? 1 : 0};
-}
-
-struct caller run_login(const struct run *r, struct rng *rng)
-{
-    const struct rights_moment *now = rights_now(&r->rights);
-    uint64_t user = now->users[rng_between(rng, 1, RIGHTS_NAMES - 1)].id;
-    return (struct caller){user, user != 0 && rng_chance(rng, 2, 3) ? now->changes : 0};
-}
-
 static void choose(struct run *r, struct run_user *u)
 {
     uint64_t percent = rng_below(&u->rng, 100);
@@ -225,7 +199,7 @@ static void choose(struct run *r, struct run_user *u)
     }
 }
 
-void run_user_turn(struct run *r, struct run_user *u)
+static void run_user_turn(struct run *r, struct run_user *u)
 {
     if (u->waits) {
         r->world->ops->cancel(r->world, u->call.client);
@@ -250,14 +224,56 @@ void run_user_turn(struct run *r, struct run_user *u)
     r->world->ops->call(r->world, &u->call);
 }
 
-void run_users_begin(struct run *r)
+static uint64_t due(const struct workload *w)
 {
+    const struct auth_users *all = (const struct auth_users *) w;
+    uint64_t due_us = UINT64_MAX;
+    for (uint32_t i = 0; i < w->run->scenario->users; i++) {
+        due_us = u64_min(due_us, all->at[i].wake_us);
+    }
+    return due_us;
+}
+
+static void turn(struct workload *w, uint64_t now)
+{
+    struct auth_users *all = (struct auth_users *) w;
+    for (uint32_t i = 0; i < w->run->scenario->users && !run_over(w->run); i++) {
+        if (all->at[i].wake_us <= now) {
+            run_user_turn(w->run, &all->at[i]);
+        }
+    }
+}
+
+static void release(struct workload *w)
+{
+    for (uint32_t i = 0; i < w->run->scenario->users; i++) {
+        arena_release(&((struct auth_users *) w)->at[i].arena);
+    }
+}
+
+static const struct workload_ops OPS = {
+    .name = "users",
+    .first_client = RUN_USERS_FIRST,
+    .clients_max = SCENARIO_USERS_MAX,
+    .due = due,
+    .turn = turn,
+    .answered = answered,
+    .release = release,
+};
+
+struct workload *auth_users_new(struct run *r)
+{
+    if (r->scenario->users == 0) {
+        return NULL;
+    }
+    struct auth_users *all = workload_new(r, &OPS, sizeof *all);
     for (uint32_t i = 0; i < r->scenario->users; i++) {
-        struct run_user *u = &r->users[i];
+        struct run_user *u = &all->at[i];
         u->number = i;
         u->call =
             (struct run_call){.client = RUN_USERS_FIRST + i, .timeout_us = r->scenario->timeout_us};
-        rng_init(&u->rng, r->scenario->seed ^ UINT64_C(0x75736572) ^ (uint64_t) i << 50);
+        workload_seed(r, &u->rng, 0x75736572, i);
         arena_init(&u->arena, 1 << 12, SIZE_MAX / 4);
     }
+    return &all->workload;
 }

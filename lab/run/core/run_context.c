@@ -1,0 +1,76 @@
+/*
+ * run_context.c - the time, the verdict and the counts of a run.
+ */
+#include "lab/run/core/run_context.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { STRETCH_MAX = 20 }; /* Progress makes a phase at most this many times as long. */
+
+uint64_t run_now(const struct run *r)
+{
+    return r->world->ops->now(r->world);
+}
+
+void run_wake(struct run *r, uint64_t at_us)
+{
+    if (at_us < r->due_us) {
+        r->due_us = at_us;
+        r->world->ops->wake(r->world, at_us);
+    }
+}
+
+void run_progress(struct run *r)
+{
+    uint64_t latest_us = r->phase_us + STRETCH_MAX * r->patience_us;
+    r->deadline_us = u64_max(r->deadline_us, u64_min(run_now(r) + r->patience_us / 2, latest_us));
+}
+
+uint64_t run_elections(const struct run *r, uint64_t count)
+{
+    static const enum scenario_option waits[] = {OPTION_RETRY, OPTION_ELECTION_SPREAD,
+                                                 OPTION_CANDIDATE, OPTION_CANDIDATE_SPREAD};
+    uint64_t longest = r->scenario->options[OPTION_ELECTION];
+    for (uint32_t i = 0; i < ARRAY_SIZE(waits); i++) {
+        longest = u64_max(longest, r->scenario->options[waits[i]]);
+    }
+    return count * longest;
+}
+
+uint64_t run_strict_timeout_us(const struct run *r)
+{
+    return u64_max(run_elections(r, r->world->strict) / 2, r->world->strict_timeout_min_us);
+}
+
+bool run_over(const struct run *r)
+{
+    return (r->result->red && !r->world->unmanaged) || r->phase == PHASE_OVER;
+}
+
+void run_fail(struct run *r, const char *property, const char *format, ...)
+{
+    struct run_result *result = r->result;
+    va_list args;
+    if (result->red) {
+        return;
+    }
+    result->red = true;
+    result->unmet[0] = '\0';
+    result->at_us = run_now(r);
+    (void) snprintf(result->property, sizeof result->property, "%s", property);
+    va_start(args, format);
+    (void) vsnprintf(result->text, sizeof result->text, format, args); /* a longer line is cut */
+    va_end(args);
+}
+
+void run_count_world(struct run *r, uint64_t counts[RUN_COUNTS])
+{
+    memmove(counts, r->result->counts, sizeof r->result->counts);
+    counts[COUNT_LEADERS] = r->leaders;
+    counts[COUNT_CHANGES] = r->newest;
+    if (!r->world->unmanaged) {
+        r->world->ops->count(r->world, counts);
+    }
+}

@@ -1,0 +1,157 @@
+/*
+ * run_values.c - see run_values.h.
+ */
+#include "lab/run/core/run_values.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash/hash.h"
+
+enum {
+    SEEN_MAX = 1 << 22, /* values at revisions that clients are told about, in one run */
+    VALUE_SPREAD = 176, /* bytes after the number, unless the scenario has sizes of values */
+};
+
+enum { KEY_BITS = 24, REVISION_BITS = 36 };
+STATIC_ASSERT(SCENARIO_KEYS_MAX <= 1 << KEY_BITS && KEY_SPACES <= 8,
+              "a key and a revision fit into 63 bits");
+
+void run_values_init(struct run_values *v)
+{
+    *v = (struct run_values) {0};
+    map_init(&v->seen, SEEN_MAX);
+    buf_init(&v->texts[0], SIZE_MAX / 4);
+    buf_init(&v->texts[1], SIZE_MAX / 4);
+}
+
+void run_values_release(struct run_values *v)
+{
+    map_release(&v->seen);
+    buf_release(&v->texts[0]);
+    buf_release(&v->texts[1]);
+}
+
+uint32_t run_keys_of(const struct run *r, uint8_t space)
+{
+    uint32_t keys = r->scenario->keys;
+    if (space == KEY_USER) {
+        return r->scenario->users > 0 ? RIGHTS_KEYS : 0;
+    }
+    if (space == KEY_LEASED) {
+        return HOLDER_KEYS * r->scenario->holders;
+    }
+    if (space == KEY_LIST) {
+        return (uint32_t) u64_min((keys + 1) / 2, LISTS_MAX);
+    }
+    return space == KEY_REGISTER ? keys : (keys + 3) / 4;
+}
+
+struct bytes run_key_text(char text[KEY_SIZE], struct run_key key)
+{
+    static const char *const forms[KEY_SPACES] = {"r%u", "l%u", "t%ua", "t%ub", "e%02u", "u%u"};
+    int size = snprintf(text, KEY_SIZE, forms[key.space], key.number);
+    return bytes_of(text, (size_t) size);
+}
+
+struct bytes run_stored_key(const struct run *r, char text[STORED_KEY_SIZE], struct run_key key)
+{
+    const char *prefix = r->world->prefix == NULL ? "" : r->world->prefix;
+    size_t size = strlen(prefix);
+    ASSERT(size <= RUN_PREFIX_MAX);
+    memcpy(text, prefix, size + 1);
+    return bytes_of(text, size + run_key_text(text + size, key).size);
+}
+
+/* How long a value is follows from the value: whoever reads it knows how it must look. `digits`
+ * bytes are its number. */
+static uint64_t value_size(const struct run *r, struct run_key key, uint64_t value, uint64_t digits)
+{
+    struct scenario_span span = r->scenario->value;
+    if (span.max == 0 || key.space != KEY_REGISTER) {
+        return digits + value * 7 % VALUE_SPREAD;
+    }
+    uint64_t drawn = hash64_mix(value, r->scenario->seed) % (span.max - span.min + 1);
+    return u64_max(span.min + drawn, digits);
+}
+
+struct bytes run_value_text(const struct run *r, struct buf *out, struct run_key key,
+                            uint64_t value)
+{
+    buf_clear(out);
+    int err = buf_printf(out, "%" PRIu64 ":", value);
+    ASSERT(err == OK);
+    size_t digits = out->size;
+    size_t size = (size_t) value_size(r, key, value, digits);
+    err = buf_reserve(out, size - digits);
+    ASSERT(err == OK);
+    for (size_t i = digits; i < size; i++) {
+        out->data[i] = (uint8_t) ('a' + (value + i) % 26);
+    }
+    buf_advance(out, size - digits);
+    return buf_bytes(out);
+}
+
+uint64_t run_value_number(struct run *r, struct run_key key, struct bytes bytes)
+{
+    uint64_t value = 0;
+    for (size_t i = 0; i < bytes.size && bytes.data[i] != ':'; i++) {
+        if (bytes.data[i] < '0' || bytes.data[i] > '9' || value > r->values->last) {
+            return 0;
+        }
+        value = value * 10 + (uint64_t) (bytes.data[i] - '0');
+    }
+    bool ours = value <= r->values->last &&
+                bytes_equal(run_value_text(r, &r->values->texts[0], key, value), bytes);
+    return ours ? value : 0;
+}
+
+/* The number is kept as the pointer, one more of it as 0 is none; a full map compares no more.
+ * False: another one is there. */
+static bool keep_number(struct map *m, uint64_t id, uint64_t number, uint64_t *ret_had)
+{
+    void *had = map_get(m, id);
+    if (had == NULL) {
+        ERR_IGNORE(map_put(m, id, (void *) (uintptr_t) (number + 1))); /* full: see above */
+        return true;
+    }
+    *ret_had = (uint64_t) (uintptr_t) had - 1;
+    return *ret_had == number;
+}
+
+/* A value is written once, so whoever sees it sees it at one revision (K2), and what a key holds at
+ * a revision is the same for everybody (K4). */
+void run_saw_number(struct run *r, struct run_key key, int64_t revision, uint64_t value)
+{
+    char text[KEY_SIZE + 1] = "";
+    uint64_t place = (uint64_t) key.space << KEY_BITS | key.number;
+    uint64_t by_value = hash64_mix(value, place) | UINT64_C(1) << 63;
+    uint64_t by_revision = place << REVISION_BITS ^ (uint64_t) revision;
+    uint64_t had = 0;
+    if (!keep_number(&r->values->seen, by_value, (uint64_t) revision, &had)) {
+        ERR_IGNORE((int) run_key_text(text, key).size);
+        run_fail(r, "K2",
+                 "key %s has value %" PRIu64 " at revision %" PRId64 " and had it at %" PRIu64,
+                 text, value, revision, had);
+    }
+    if (!keep_number(&r->values->seen, by_revision, value, &had)) {
+        ERR_IGNORE((int) run_key_text(text, key).size);
+        run_fail(r, "K4", "key %s at revision %" PRId64 " was %" PRIu64 " and is %" PRIu64, text,
+                 revision, had, value);
+    }
+}
+
+void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value)
+{
+    if (key.space == KEY_USER) {
+        return; /* their values are all the same */
+    }
+    uint64_t number =
+        key.space == KEY_LIST ? hash64_bytes(1, value) | 1 : run_value_number(r, key, value);
+    if (number == 0) {
+        run_fail(r, "P2", "revision %" PRId64 " has a value that nobody wrote", revision);
+    }
+    run_saw_number(r, key, revision, number);
+}
