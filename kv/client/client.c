@@ -70,6 +70,12 @@ void client_cancel(struct client *c, uint64_t id)
     }
 }
 
+int32_t client_call_endpoint(const struct client *c, uint64_t call)
+{
+    const struct client_op *op = map_get(&c->ops, call);
+    return op == NULL ? -1 : op->endpoint;
+}
+
 const char *client_endpoint(const struct client *c, uint32_t index)
 {
     ASSERT(index < c->servers_count);

@@ -180,6 +180,9 @@ MUST_USE int client_send(struct client *c, uint64_t call, struct blob *message);
 /* Drops a call: no more callbacks. A write may be applied all the same. One that ended is legal. */
 void client_cancel(struct client *c, uint64_t call);
 
+/* Returns the index of the endpoint at which a call waits, or -1. */
+int32_t client_call_endpoint(const struct client *c, uint64_t call);
+
 /* Whether a client with these files speaks TLS to this endpoint. */
 bool client_speaks_tls(const struct tls_files *files, const char *endpoint);
 

@@ -10,6 +10,7 @@
 #include "lab/cmd/cmd.h"
 #include "lab/cmd/report.h"
 #include "lab/compare/pool.h"
+#include "lab/compare/probed_run.h"
 #include "lab/real/real.h"
 
 enum { TEXT_MAX = 8192, SCENARIO_MAX = 2 * 1024 * 1024, LIMIT_S = 600 };
@@ -24,7 +25,7 @@ static const struct cmd_flag flags[] = {
      .help = "with --real: enable TLS and auth; clients log in as root with a certificate"},
     CMD_STORE,
     {"counts", .help = "print all counters, and the rare code paths that were reached"},
-    {"quiet", 'q', .help = "print only one line for a green run"},
+    {"quiet", 'q', .help = "print only one line for a green run, and measure no downtime"},
     {"no-fork", .help = "run in this process, so that a debugger can catch a crash"},
     {0},
 };
@@ -42,6 +43,7 @@ struct run {
     const struct real_options *real; /* NULL: in the simulator */
     struct output *trace;
     struct output *history;
+    struct measured *measured; /* shared with the child; NULL: no downtime is printed */
     struct buf line;
 };
 
@@ -78,6 +80,12 @@ static void execute(void *ctx, struct run_result *ret)
 {
     struct run *r = ctx;
     struct run_hooks hooks = {.history = r->history->file == NULL ? NULL : history_new()};
+    struct record record;
+    record_init(&record, r->scenario, r->real != NULL);
+    if (r->measured != NULL) {
+        hooks.calls = &record.calls;
+        hooks.probes = &record.probes;
+    }
     buf_init(&r->line, TEXT_MAX);
     if (r->trace->file != NULL) {
         hooks.trace = (struct trace_sink){write_event, r};
@@ -96,6 +104,12 @@ static void execute(void *ctx, struct run_result *ret)
         bool good = history_write(hooks.history, r->history->file) == OK;
         note_error(r->history, fflush(r->history->file) == 0 && good);
     }
+    if (r->measured != NULL) {
+        record.result = *ret;
+        probed_measure(&record, r->measured);
+        *ret = record.result;
+    }
+    record_release(&record);
     history_free(hooks.history);
     buf_release(&r->line);
 }
@@ -129,7 +143,12 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
         err = print_scenario(&scenario, error);
         goto out;
     }
+    if (target->path != NULL && (scenario.steps_count > 0 || scenario.probes == SWITCH_ON) &&
+        !cmd_given(args, "quiet")) {
+        r->measured = pool_slots(1, sizeof *r->measured);
+    }
     if (r->real != NULL) {
+        scenario = r->measured != NULL ? probed_scenario(&scenario) : scenario;
         err = real_supports(&scenario, r->real, error);
     }
     if (err != OK && target->path == NULL) {
@@ -146,6 +165,7 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
     if (err == OK) {
         const struct story story = {.target = target,
                                     .scenario = &scenario,
+                                    .measured = r->measured,
                                     .real = r->real != NULL,
                                     .tls = cmd_given(args, "tls"),
                                     .store = cmd_text(args, "store"),
@@ -153,10 +173,15 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
                                     .counts = cmd_given(args, "counts")};
         story_print(&story, &result, stdout);
         err = run_is_void(&result)                  ? CMD_USAGE
+              : run_is_undecided(&result)           ? CMD_USAGE
               : run_as_expected(&scenario, &result) ? CMD_GREEN
                                                     : CMD_RED;
     }
 out:
+    if (r->measured != NULL) {
+        pool_slots_free(r->measured, 1, sizeof *r->measured);
+        r->measured = NULL;
+    }
     scenario_release(&scenario);
     return err;
 }
@@ -250,7 +275,8 @@ const struct cmd cmd_run = {
              "`require` line is void: it violated no property, but did not test what it\n"
              "should.\n"
              "\n"
-             "Exit codes: 0 green; 1 red; 2 usage error, bad input or setup, or a void run.\n",
+             "Exit codes: 0 green; 1 red; 2 usage error, bad input or setup, or a run that is\n"
+             "void or whose history could not be checked.\n",
     .flags = {cmd_target_flags, cmd_swarm_flags, flags},
     .words_max = 1,
     .words = WORD_SCRIPT,

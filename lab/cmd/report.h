@@ -10,11 +10,13 @@
 #include "lab/cmd/sweep.h"
 
 struct cmd_target;
+struct measured;
 
 /* One run. */
 struct story {
     const struct cmd_target *target;
     const struct scenario *scenario;
+    const struct measured *measured; /* NULL: no downtime is printed */
     const char *store; /* the value of --store, or NULL */
     bool real;   /* it took place on real processes */
     bool tls;    /* and with --tls */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "lab/cmd/cmd.h"
 #include "lab/cmd/report.h"
+#include "lab/run/measure.h"
 
 enum { NAME_WIDTH = 46, VALUE_WIDTH = 13, WRAP_COLUMN = 58 };
 
@@ -78,6 +79,29 @@ static void print_leaders(const struct story *story, const struct run_result *r,
                    r->counts[COUNT_WRITES_OK] == 0 ? "always" : gap);
 }
 
+static void print_downtime(const struct story *story, const struct run_result *r, FILE *out)
+{
+    char total[REPORT_TIME_MAX] = "none";
+    if (story->measured == NULL || !story->measured->done) {
+        return;
+    }
+    if (story->measured->values[MEASURE_DOWN] > 0) {
+        report_time((uint64_t) story->measured->values[MEASURE_DOWN], total);
+    }
+    (void) fprintf(out, "  downtime   %s, %s\n", total,
+                   story->measured->estimated ? "as an estimate from the clients' calls"
+                   : story->real && r->probes > 0
+                       ? "measured with probes, which may have slowed the clients"
+                       : "measured with probes");
+    if (r->stranded) {
+        (void) fprintf(out,
+                       "  note       clients spent most of a fault waiting at an unreachable node;"
+                       "\n             try %s in the line `clients`\n",
+                       story->scenario->sticky == SWITCH_ON ? "a shorter `timeout`"
+                                                            : "`sticky on`");
+    }
+}
+
 /* How the run ended, if it was not ended by a violation: see run_end.c. */
 static void print_end(const struct story *story, const struct run_result *r, FILE *out)
 {
@@ -109,6 +133,12 @@ static void print_red(const struct story *story, const struct run_result *r, FIL
                    "  when       %.6f s of %s time\n",
                    r->property[0] == '\0' ? "none" : r->property, r->text, (double) r->at_us / 1e6,
                    story->real ? "real" : "virtual");
+    if (!r->only_missed && r->missed[0] != '\0') {
+        (void) fprintf(out, "  missed     %s\n", r->missed);
+    }
+    if (r->only_stuck && r->counts[COUNT_UNDECIDED] == 0) {
+        (void) fprintf(out, "  safety     the history until then is linearizable\n");
+    }
 }
 
 /* Only the simulator repeats a run, event by event. */
@@ -143,11 +173,26 @@ static void print_counts(const struct run_result *r, FILE *out)
     }
 }
 
+static const char *summary(const struct scenario *s, const struct run_result *r)
+{
+    bool checked = r->counts[COUNT_UNDECIDED] == 0;
+    if (run_as_expected(s, r)) {
+        return r->red ? "red, as it should be" : "every check passed";
+    }
+    return run_is_void(r)              ? "the script's requirements were not met"
+           : run_is_undecided(r)       ? RUN_UNDECIDED_TEXT
+           : s->expect_red             ? "it was expected to violate a property"
+           : r->only_missed && checked ? "safe, but an expectation was missed"
+           : r->only_missed            ? "an expectation was missed"
+                                       : "a property was violated";
+}
+
 void story_print(const struct story *story, const struct run_result *r, FILE *out)
 {
     const struct scenario *s = story->scenario;
     bool good = run_as_expected(s, r);
-    const char *verdict = good ? "green" : run_is_void(r) ? "VOID " : "RED  ";
+    bool no_verdict = run_is_void(r) || run_is_undecided(r);
+    const char *verdict = good ? "green" : no_verdict ? "VOID " : "RED  ";
     char name[CMD_NAME_MAX];
     char took[REPORT_TIME_MAX];
     cmd_target_name(story->target, name);
@@ -159,12 +204,7 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
     }
     (void) fprintf(out, "%s  %s  %u node%s of %s, %s of %s time: %s\n", verdict, name, s->nodes,
                    s->nodes == 1 ? "" : "s", engine_name(s->engine), took,
-                   story->real ? "real" : "virtual",
-                   good && r->red   ? "red, as it should be"
-                   : good           ? "every check passed"
-                   : run_is_void(r) ? "the script's requirements were not met"
-                   : s->expect_red  ? "it was expected to violate a property"
-                                    : "a property was violated");
+                   story->real ? "real" : "virtual", summary(s, r));
     if (r->red) {
         print_red(story, r, out);
     } else if (run_is_void(r)) {
@@ -196,7 +236,8 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
                        r->counts[COUNT_JOINS], r->counts[COUNT_REMOVED], r->counts[COUNT_REFUSED]);
     }
     print_leaders(story, r, out);
-    if (!r->red) {
+    print_downtime(story, r, out);
+    if (!run_is_violated(r)) {
         print_end(story, r, out);
     }
     (void) fprintf(out, "  trace hash %016" PRIx64 "\n", r->trace_hash);

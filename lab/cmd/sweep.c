@@ -91,6 +91,10 @@ static void execute(void *ctx, uint64_t i, void *unused)
     swarm_scenario(sweep_engine(r->sweep, job), sweep_seed(r->sweep, job),
                    &r->sweep->options->swarm, &scenario);
     sim_execute(&scenario, NULL, result);
+    if (run_is_undecided(result)) {
+        result->red = true;
+        (void) snprintf(result->text, sizeof result->text, "%s", RUN_UNDECIDED_TEXT);
+    }
     scenario_release(&scenario);
 }
 

@@ -6,7 +6,7 @@
 #include <math.h>
 #include <string.h>
 
-enum { TEXT_MAX = 1024 };
+enum { TEXT_MAX = 1 << 17 };
 
 #define EXTENSIONS                                                                                 \
     "Synod's engines extend the papers: Raft as published, for one, stays down if only a node "    \
@@ -20,17 +20,22 @@ struct safety {
     uint32_t unlinearizable;
     uint32_t failed;    /* runs that died, or ended at another violation */
     uint32_t unchecked; /* runs that were void or undecided */
+    uint32_t missed;    /* checked runs that missed an `expect` line */
+    uint32_t stuck;     /* runs that stopped making progress, without a wrong answer */
 };
 
 static void add_trial(struct safety *s, const struct measured *m)
 {
     bool unlinearizable = m->red && strcmp(m->property, "K1") == 0;
-    if (!m->done || (m->red && !unlinearizable)) {
+    if (!m->done || (m->red && !unlinearizable && !m->only_missed && !m->only_stuck)) {
         s->failed++;
     } else if (m->is_void || m->undecided) {
         s->unchecked++;
+    } else if (m->only_stuck) {
+        s->stuck++;
     } else {
         s->checked++;
+        s->missed += m->only_missed;
         s->unlinearizable += unlinearizable;
         s->writes += (double) m->writes;
         s->reads += (double) m->reads;
@@ -72,6 +77,10 @@ static void say_safety(const struct comparison *c, struct buf *out)
         ERR_IGNORE(buf_printf(out, "%u %s FAILED, and may have lost writes or read stale values. ",
                               s.failed, runs(s.failed)));
     }
+    if (s.stuck > 0) {
+        ERR_IGNORE(buf_printf(out, "%u %s FAILED to recover, but gave no wrong answer until then. ",
+                              s.stuck, runs(s.stuck)));
+    }
     if (s.unchecked > 0) {
         ERR_IGNORE(buf_printf(out, "%u %s could not be judged. ", s.unchecked, runs(s.unchecked)));
     }
@@ -84,11 +93,56 @@ static void say_safety(const struct comparison *c, struct buf *out)
         ERR_IGNORE(buf_printf(out,
                               "In %s %s%s with %s acknowledged writes and %s reads, no read showed "
                               "a lost write or a stale value.",
-                              checked, s.failed + s.unchecked > 0 ? "other " : "", runs(s.checked),
-                              writes, reads));
+                              checked, s.failed + s.stuck + s.unchecked > 0 ? "other " : "",
+                              runs(s.checked), writes, reads));
     } else {
         ERR_IGNORE(buf_printf(out, "No run shows that writes and reads are safe."));
     }
+    if (s.missed > 0) {
+        ERR_IGNORE(buf_printf(out, " %u %s missed an `expect` line.", s.missed, runs(s.missed)));
+    }
+}
+
+/* ---- How to read the numbers ---- */
+
+enum note { NOTE_STRANDED, NOTE_STICKY_STRANDED, NOTE_PROBED, NOTE_ESTIMATED, NOTES };
+
+static const char *const NOTE_TEXTS[NOTES] = {
+    [NOTE_STRANDED] = "clients spent most of a fault waiting at an unreachable node, so throughput "
+                      "and latency show their choice of nodes. With `sticky on` in the line "
+                      "`clients`, they stay at a node that works.",
+    [NOTE_STICKY_STRANDED] = "sticky clients spent most of a fault waiting at an unreachable node. "
+                             "With a shorter `timeout`, they leave it sooner.",
+    [NOTE_PROBED] = "probes ran beside the clients, and may have affected latency and the costs "
+                    "per operation.",
+    [NOTE_ESTIMATED] = "the downtime is an estimate from the clients' calls. `probes on` in the "
+                       "line `clients` measures it.",
+};
+
+static bool note_applies(const struct comparison *c, uint32_t script, enum note note)
+{
+    bool sticky = c->options->scripts[script].scenario.sticky == SWITCH_ON;
+    uint32_t trials[NOTES] = {0};
+    for (uint32_t e = 0; e < c->options->engines_count; e++) {
+        const struct compare_cell *cell = compare_cell(c, script, e);
+        trials[sticky ? NOTE_STICKY_STRANDED : NOTE_STRANDED] += cell->stranded;
+        trials[NOTE_PROBED] += cell->probed;
+        trials[NOTE_ESTIMATED] += cell->estimated;
+    }
+    return trials[note] > 0;
+}
+
+/* Replaces `out` with the note and the scripts that it is about. Returns whether there are any. */
+static bool say_note(const struct comparison *c, enum note note, struct buf *out)
+{
+    buf_clear(out);
+    for (uint32_t s = 0; s < c->options->scripts_count; s++) {
+        if (note_applies(c, s, note)) {
+            ERR_IGNORE(buf_printf(out, "%s%s, ", out->size == 0 ? "In " : "",
+                                  c->options->scripts[s].name));
+        }
+    }
+    return out->size > 0 && buf_printf(out, "%s", NOTE_TEXTS[note]) == OK;
 }
 
 /* ---- The table ---- */
@@ -116,9 +170,12 @@ static void set_mean(const struct comparison *c, const struct situation *s, uint
     }
     double value = mean_of(c, cell, s->measure);
     experiment_text(&c->e, &mean, value, text);
-    struct table_cell *to = table_set(t, 2 + engine, "%s%s", signs[engine] != 0 ? "* " : "", text);
+    struct table_cell *to = table_set(t, 2 + engine, "%s%s%s", signs[engine] != 0 ? "* " : "", text,
+                                      cell->missed > 0 ? " (missed)" : "");
     to->value = value;
-    if (signs[engine] != 0) {
+    if (cell->missed > 0) {
+        to->tone = TONE_BAD;
+    } else if (signs[engine] != 0) {
         to->tone = signs[engine] < 0 ? TONE_GOOD : TONE_WARN;
     }
 }
@@ -139,7 +196,7 @@ static void make_table(const struct comparison *c, const struct ranking *r, cons
         const struct situation *s = &situations[i];
         table_row(t);
         table_set(t, 0, "%s", s->title)->link = o->scripts[s->script].name;
-        (void) table_set(t, 1, "%s", measure_title(s->measure));
+        (void) table_set(t, 1, "%s", compare_measure_title(c, s->script, s->measure));
         for (uint32_t e = 0; e < o->engines_count; e++) {
             set_mean(c, s, e, r->signs[i], t);
         }
@@ -167,15 +224,23 @@ static void print_paragraph(struct bytes text, FILE *out, uint32_t width)
 void answer_text(const struct comparison *c, const struct ranking *r, FILE *out, uint32_t width,
                  bool colour)
 {
-    struct buf safety;
+    struct buf text;
     struct table t;
-    buf_init(&safety, TEXT_MAX);
-    say_safety(c, &safety);
+    buf_init(&text, TEXT_MAX);
+    /* The one screen has room only for what affects its own table. */
+    for (enum note note = 0; note < NOTES; note++) {
+        bool wanted = !c->options->brief || (note == NOTE_PROBED && c->options->run.real);
+        if (wanted && say_note(c, note, &text)) {
+            print_paragraph(buf_bytes(&text), out, width);
+        }
+    }
+    buf_clear(&text);
+    say_safety(c, &text);
     if (!c->options->named) {
         print_paragraph(bytes_str(EXTENSIONS), out, width);
     }
-    print_paragraph(buf_bytes(&safety), out, width);
-    buf_release(&safety);
+    print_paragraph(buf_bytes(&text), out, width);
+    buf_release(&text);
     (void) fputc('\n', out);
     make_table(c, r, NULL, &t);
     table_text(&t, out, width, colour);
@@ -281,13 +346,20 @@ static void put_loads(const struct comparison *c, struct json *j)
 
 void answer_json(const struct comparison *c, const struct ranking *r, struct json *j)
 {
-    struct buf safety;
+    struct buf text;
     struct table t;
     json_begin_object(j, "answer");
-    buf_init(&safety, TEXT_MAX);
-    say_safety(c, &safety);
-    json_text(j, "safety", buf_bytes(&safety));
-    buf_release(&safety);
+    buf_init(&text, TEXT_MAX);
+    say_safety(c, &text);
+    json_text(j, "safety", buf_bytes(&text));
+    json_begin_array(j, "notes");
+    for (enum note note = 0; note < NOTES; note++) {
+        if (say_note(c, note, &text)) {
+            json_text(j, NULL, buf_bytes(&text));
+        }
+    }
+    json_end_array(j);
+    buf_release(&text);
     make_table(c, r, "All engines", &t);
     table_json(&t, j, "table");
     table_release(&t);

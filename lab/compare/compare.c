@@ -100,6 +100,12 @@ static const struct experiment_kind kind = {
 };
 STATIC_ASSERT(sizeof(struct measured) % sizeof(double) == 0, "outcomes lie one after another");
 
+/* A void trial must not hide a slow one, and neither must hide a violation. */
+static int gravity(const struct measured *m)
+{
+    return m->is_void ? 0 : m->only_missed ? 1 : m->only_stuck || (m->undecided && !m->red) ? 2 : 3;
+}
+
 static void survey(const struct comparison *c, struct compare_cell *cell)
 {
     const struct scenario *scenario = &cell->script->scenario;
@@ -118,6 +124,10 @@ static void survey(const struct comparison *c, struct compare_cell *cell)
             cell->count++;
             cell->red += m->red;
             cell->undecided += m->undecided;
+            cell->missed += m->only_missed && !m->undecided;
+            cell->estimated += m->estimated;
+            cell->probed += m->probed;
+            cell->stranded += m->stranded;
             cell->voids += m->is_void;
             cell->missing += m->missing;
             if (m->missing && cell->first_missing == NULL) {
@@ -126,8 +136,8 @@ static void survey(const struct comparison *c, struct compare_cell *cell)
         }
         if (!m->done || !compare_expected(scenario, m)) {
             cell->wrong++;
-            if (cell->first_wrong == NULL || (cell->first_wrong->is_void && !m->is_void)) {
-                cell->first_wrong = m; /* a void trial must not hide a red one */
+            if (cell->first_wrong == NULL || gravity(m) > gravity(cell->first_wrong)) {
+                cell->first_wrong = m;
             }
         }
     }
@@ -188,6 +198,16 @@ const struct measured *compare_trial(const struct comparison *c, const struct co
                                      uint32_t trial)
 {
     return experiment_outcome(&c->e, cell->first + trial)->more;
+}
+
+const char *compare_measure_title(const struct comparison *c, uint32_t script, uint32_t measure)
+{
+    for (uint32_t e = 0; e < c->options->engines_count && measure == MEASURE_DOWN; e++) {
+        if (compare_cell(c, script, e)->estimated > 0) {
+            return "downtime (estimate)";
+        }
+    }
+    return measure_title(measure);
 }
 
 bool compare_expected(const struct scenario *scenario, const struct measured *m)

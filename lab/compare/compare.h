@@ -50,11 +50,13 @@ struct compare_cell {
     uint32_t red;
     uint32_t wrong; /* not as the script expects, see compare_expected; broken ones too */
     uint32_t undecided;
+    uint32_t missed; /* trials that are red for an `expect` line alone; their numbers count */
+    uint32_t estimated, probed, stranded; /* trials of which struct measured says so */
     uint32_t voids; /* trials that missed a `require` line; they are wrong, too */
     uint32_t missing; /* trials in which something of the script never happened */
     const char *why_skipped;
     const struct measured *first_missing;
-    const struct measured *first_wrong; /* NULL: none; a void one only if there is no other */
+    const struct measured *first_wrong; /* NULL: none; the first of the gravest kind */
 };
 
 struct comparison {
@@ -103,6 +105,8 @@ char *compare_trial_command(const struct compare_options *o, const struct compar
 void compare_overview(const struct comparison *c, struct table *t);
 /* Sets up t as the medians of each site that has clients. The script must have sites. */
 void compare_sites(const struct comparison *c, uint32_t script, struct table *t);
+/* Returns the title of a measure in this script, which says if the downtime is an estimate. */
+const char *compare_measure_title(const struct comparison *c, uint32_t script, uint32_t measure);
 bool compare_is_calm(const struct comparison *c, uint32_t script);
 
 /* What a script breaks: "crashes", "network", "disks" or "clocks". */

@@ -173,6 +173,10 @@ static void put_cell(struct json *j, const struct comparison *c, const struct co
     json_u64(j, "undecided", cell->undecided); /* the checker gave up */
     json_u64(j, "missing", cell->missing);     /* trials in which a step never happened */
     json_u64(j, "void", cell->voids);          /* trials that missed a `require` line */
+    json_u64(j, "missed", cell->missed);       /* red trials that only missed an `expect` line */
+    json_u64(j, "down_estimated", cell->estimated);
+    json_u64(j, "probed", cell->probed);
+    json_u64(j, "stranded", cell->stranded);
     put_command(j, compare_cell_command(c, cell));
     if (m != NULL) {
         json_begin_object(j, cell->wrong > 0 ? "first_wrong" : "typical");
@@ -328,7 +332,7 @@ static void csv_trial(const struct comparison *c, const struct compare_cell *cel
             (void) fprintf(out, "%.9g", value);
         }
     }
-    (void) fputs("\r\n", out);
+    (void) fprintf(out, ",%s\r\n", !m->done || skipped ? "" : m->estimated ? "yes" : "no");
 }
 
 void compare_csv(const struct comparison *c, FILE *out)
@@ -338,7 +342,7 @@ void compare_csv(const struct comparison *c, FILE *out)
     for (uint32_t i = 0; i < MEASURES; i++) {
         (void) fprintf(out, ",%s", measure_word(i));
     }
-    (void) fputs("\r\n", out);
+    (void) fputs(",down_estimated\r\n", out);
     for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
         for (uint32_t t = 0; t < o->run.trials; t++) {
             csv_trial(c, &c->cells[i], compare_trial(c, &c->cells[i], t), out);

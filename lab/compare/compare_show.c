@@ -49,7 +49,7 @@ static void measures_table(const struct comparison *c, uint32_t script, struct t
             continue;
         }
         table_row(t);
-        (void) table_set(t, 0, "%s", measure_title(m));
+        (void) table_set(t, 0, "%s", compare_measure_title(c, script, m));
         for (uint32_t e = 0; e < o->engines_count; e++) {
             experiment_cell(&c->e, engine_name(o->engines[e]), o->scripts[script].name, &n, t,
                             1 + e);
@@ -221,6 +221,7 @@ static void print_reds(const struct comparison *c, FILE *out)
         (void) fprintf(out, "\n%s on %s: %s %s\n  %s\n", cell->script->name,
                        engine_name(cell->engine), m->is_void ? "VOID" : m->property,
                        !m->done                ? "the run crashed or timed out"
+                       : !m->red && m->undecided ? RUN_UNDECIDED_TEXT
                        : !m->red && !m->is_void ? "expected red, came out green"
                                                 : m->text,
                        command);

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "lab/compare/compare.h"
+#include "lab/compare/probed_run.h"
 #include "lab/real/real.h"
 #include "lab/sim/sim.h"
 
@@ -17,7 +18,7 @@ void compare_trial_sim(const struct scenario *scenario, struct measured *ret_mea
     record_init(&record, scenario, false);
     const struct run_hooks hooks = record_hooks(&record);
     sim_execute(scenario, &hooks, &record.result);
-    measure_record(&record, ret_measured);
+    probed_measure(&record, ret_measured);
     record_release(&record);
 }
 
@@ -43,13 +44,14 @@ void compare_trial_real(const struct scenario *scenario, const struct compare_op
     options.store = o->store;
     options.etcd = o->etcd;
     buf_init(&error, ERROR_MAX);
-    record_init(&record, scenario, true);
+    const struct scenario probed = probed_scenario(scenario);
+    record_init(&record, &probed, true);
     const struct run_hooks hooks = record_hooks(&record);
-    int err = real_execute(scenario, &options, &hooks, &record.result, &error);
+    int err = real_execute(&probed, &options, &hooks, &record.result, &error);
     if (err != OK && !record.result.red) {
         no_verdict(&record, err, &error);
     }
-    measure_record(&record, ret_measured);
+    probed_measure(&record, ret_measured);
     if (o->netns) { /* its links count no bytes */
         ret_measured->values[MEASURE_BYTES] = NAN;
     }

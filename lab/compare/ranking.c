@@ -72,7 +72,7 @@ static bool changes_engine(const struct measured *m)
 struct ranking_obstacle ranking_obstacle(const struct comparison *c,
                                          const struct compare_cell *cell)
 {
-    if (cell->wrong > cell->voids) {
+    if (cell->wrong > cell->voids + cell->missed) {
         return (struct ranking_obstacle) {"FAILED", "a trial went wrong"};
     }
     if (cell->voids > 0) {
@@ -144,7 +144,8 @@ static void note_win(struct match *m, const struct situation *s, const struct st
                         means[1 - winner]);
     } else {
         (void) snprintf(reason.text, PHRASE_MAX, "lower %s in \"%.100s\" (%s against %s)",
-                        measure_title(s->measure), s->title, means[winner], means[1 - winner]);
+                        compare_measure_title(m->c, s->script, s->measure), s->title, means[winner],
+                        means[1 - winner]);
     }
     for (uint32_t i = 0; i < REASONS_MAX && reason.share * 100 >= REASON_PERCENT; i++) {
         if (reason.share > m->reasons[winner][i].share) {
@@ -192,7 +193,8 @@ static void add_row(struct match *m, const struct situation *s)
     table_row(m->table);
     table_set(m->table, COLUMN_SITUATION, "%s", s->title)->link =
         m->c->options->scripts[s->script].name;
-    (void) table_set(m->table, COLUMN_MEASURE, "%s", measure_title(s->measure));
+    (void) table_set(m->table, COLUMN_MEASURE, "%s",
+                     compare_measure_title(m->c, s->script, s->measure));
     for (uint32_t side = 0; side < SIDES && why == NULL; side++) {
         why = ranking_obstacle(m->c, compare_cell(m->c, s->script, m->engines[side])).why;
     }

@@ -72,7 +72,8 @@ function answerParts({answer, verdicts, back_end}) {
     return answer ? [answer.extensions && {kind: "text", text: answer.extensions},
                      {kind: "list", items: [answer.safety, ...verdicts.map(match => match.about)]},
                      answer.picture && pictureOf(answer.picture),
-                     answer.loads && loadsChart(answer.loads, back_end === "simulator")] : [];
+                     answer.loads && loadsChart(answer.loads, back_end === "simulator"),
+                     ...(answer.notes ?? []).map(text => ({kind: "text", text}))] : [];
 }
 
 /* The JSON of releases up to 1.0.0 has no tables of winners, only sentences. */
@@ -92,8 +93,8 @@ function downTime(data, row, engine) {
 }
 
 function downTimeNote(data, engines) {
-    return (data.matches ? "Downtime is the total time during which calls were overdue and no " +
-                           "write was answered. " : "") +
+    return (data.matches ? "Downtime is the total time during which the cluster could " +
+                           "answer no write. " : "") +
         (data.trials === 1 ? "" : "Whiskers show the 95 % confidence interval of the median; " +
                                   "with fewer than six trials, they span all trials. ") +
         (engines.includes("paxos") ? "Basic Paxos has no leader, so a fault aimed at the leader " +
@@ -214,7 +215,9 @@ function measuresTable(data, script) {
                   ...script.engines.map(c => ({title: titleOf(c.engine), numbers: true}))],
         rows: Object.entries(data.measures).filter(([word]) => applies(word))
             .map(([word, {title, unit}]) =>
-                [{text: title}, ...script.engines.map(cell => measureCell(cell, word, unit))])
+                [{text: word === "down_us" && script.engines.some(cell => cell.down_estimated)
+                        ? `${title} (estimate)` : title},
+                 ...script.engines.map(cell => measureCell(cell, word, unit))])
     };
 }
 

@@ -282,6 +282,11 @@ static void cancel(struct world *w, uint32_t client)
     real_calls_cancel(((struct real *) w)->calls, client);
 }
 
+static uint32_t waits_at(struct world *w, uint32_t client)
+{
+    return real_calls_node(((struct real *) w)->calls, client);
+}
+
 static void on_answer(void *ctx, uint32_t client, const struct run_answer *answer)
 {
     struct real *r = ctx;
@@ -310,6 +315,7 @@ static const struct world_ops ops = {
     .mend = real_mend,
     .link = real_link,
     .count = real_count,
+    .waits_at = waits_at,
 };
 
 void real_begin(struct real *r)
@@ -392,7 +398,7 @@ static void on_tick(uv_timer_t *timer)
     }
     /* A green verdict waits for a node that has yet to stop, also one outside of the core. */
     bool waits = r->run != NULL && watch_disks(r, real_now_us(r));
-    if (goes_on(r) || (waits && r->err == OK && !r->result->red)) {
+    if (goes_on(r) || (waits && r->err == OK && !run_is_violated(r->result))) {
         plan(r);
     } else {
         close_all(r);

@@ -18,7 +18,7 @@
 #include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 
-enum { BACKOFF_MIN_MS = 5, BACKOFF_MAX_MS = 50, ANSWER_MAX = 64 << 20 };
+enum { BACKOFF_MIN_MS = 5, BACKOFF_MAX_MS = 50, ANSWER_MAX = 64 << 20, CONNECTED_MAX = 64 };
 
 struct sender {
     struct real_calls *calls;
@@ -241,6 +241,12 @@ void real_calls_cancel(struct real_calls *calls, uint32_t client)
     }
 }
 
+uint32_t real_calls_node(const struct real_calls *calls, uint32_t client)
+{
+    const struct sender *c = &calls->callers[client];
+    return c->via == NULL ? 0 : (uint32_t) (client_call_endpoint(c->via, c->call) + 1);
+}
+
 struct client *real_calls_client(struct real_calls *calls, uint32_t client)
 {
     return calls->callers[client].once;
@@ -273,6 +279,14 @@ static int connect_caller(struct sender *c, struct uv_loop_s *loop, struct buf *
     return err;
 }
 
+/* Returns the caller whose connections this one uses. All probes share theirs, and so do clients
+ * beyond CONNECTED_MAX, which would otherwise exceed the usual limit on open files. */
+static uint32_t owner_of(uint32_t caller)
+{
+    return caller < SCENARIO_CLIENTS_MAX ? caller % CONNECTED_MAX
+                                         : (uint32_t) u64_min(caller, RUN_PROBES_FIRST);
+}
+
 int real_calls_new(struct uv_loop_s *loop, const struct real_calls_options *options,
                    struct real_calls **ret_calls, struct buf *error)
 {
@@ -282,13 +296,14 @@ int real_calls_new(struct uv_loop_s *loop, const struct real_calls_options *opti
     rng_init(&calls->rng, options->scenario->seed ^ UINT64_C(0x7265747279));
     arena_init(&calls->arena, 1 << 16, SIZE_MAX / 4);
     for (uint32_t i = 0; i < RUN_CALLERS_MAX && err == OK; i++) {
-        if (i >= (i < SCENARIO_CLIENTS_MAX ? options->scenario->clients
+        if (i < RUN_PROBES_FIRST &&
+            i >= (i < SCENARIO_CLIENTS_MAX ? options->scenario->clients
                                            : RUN_HOLDERS_FIRST + options->scenario->holders)) {
             continue; /* nobody has this number */
         }
-        calls->callers[i].calls = calls;
-        calls->callers[i].id = i;
-        err = connect_caller(&calls->callers[i], loop, error);
+        const struct sender *owner = &calls->callers[owner_of(i)];
+        calls->callers[i] = (struct sender){calls, i, .once = owner->once, .again = owner->again};
+        err = owner_of(i) == i ? connect_caller(&calls->callers[i], loop, error) : OK;
     }
     if (err != OK) {
         real_calls_close(calls);
@@ -302,10 +317,10 @@ void real_calls_close(struct real_calls *calls)
 {
     for (uint32_t i = 0; i < RUN_CALLERS_MAX; i++) {
         struct sender *c = &calls->callers[i];
-        if (c->once != NULL) {
+        if (c->once != NULL && owner_of(i) == i) {
             client_close(c->once);
         }
-        if (c->again != NULL) {
+        if (c->again != NULL && owner_of(i) == i) {
             client_close(c->again);
         }
     }

@@ -38,6 +38,7 @@ MUST_USE int real_calls_new(struct uv_loop_s *loop, const struct real_calls_opti
 void real_calls_begin(struct real_calls *calls, const struct run_call *call);
 /* on_answer does not come any more. */
 void real_calls_cancel(struct real_calls *calls, uint32_t client);
+uint32_t real_calls_node(const struct real_calls *calls, uint32_t client); /* see waits_at */
 /* Lends a client's connections and login, for a stream beside its calls. */
 struct client *real_calls_client(struct real_calls *calls, uint32_t client);
 void real_calls_close(struct real_calls *calls); /* later turns of the loop close what is open */

@@ -4,8 +4,7 @@
  * An operation is what a client wants done, and the history (check/history.h) has one line for it.
  * A call is one request to one node. An operation takes several calls if the client tries again,
  * and the client sleeps between them. Latency is measured on calls, so that it does not include
- * these retries. The log leaves out the reads at the end of a run, and the puts that a client
- * repeats only to test its session.
+ * these retries. The log leaves out the reads at the end of a run.
  */
 #ifndef SYNOD_LAB_RUN_CALL_LOG_H
 #define SYNOD_LAB_RUN_CALL_LOG_H
@@ -33,6 +32,7 @@ struct logged_call {
     uint8_t kind;    /* enum scenario_op_kind */
     uint8_t outcome; /* enum call_outcome */
     bool writes;
+    bool repeated;  /* it repeats an answered put, to test the session */
     bool expired;   /* the log has refused its session, which shows no outage */
     bool retried;   /* another call went on with its operation */
     bool uncertain; /* its operation is a write that may have been applied without an answer */
@@ -57,6 +57,14 @@ struct logged_call *call_log_newest(struct call_log *log, uint32_t client);
 static inline bool call_is_answered(const struct logged_call *call)
 {
     return call->outcome == CALL_ANSWERED || call->outcome == CALL_CONFLICT;
+}
+
+/* Returns whether this write, if it is answered, shows that the cluster is up. Deletes, compactions
+ * and repeated puts pass a full quota, so with a quota they show nothing. */
+static inline bool call_shows_service(const struct scenario *s, uint8_t kind, bool repeated)
+{
+    return s->options[OPTION_QUOTA] == 0 ||
+           (kind != SCENARIO_OP_DEL && kind != SCENARIO_OP_COMPACT && !repeated);
 }
 
 /* Selects the calls that start from from_us to to_us, both included. */

@@ -5,11 +5,10 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 
 /* The calls that show whether the cluster serves, and how far the search has come in them. */
-struct probes {
+struct search {
     const struct scenario *scenario;
     bool writes;               /* Writes delimit the gaps, unless the run has only reads. */
     struct logged_call *tried; /* all calls that need a quorum, in the order of their start */
@@ -33,7 +32,7 @@ static int by_end(const void *left, const void *right)
     return (int) a->client - (int) b->client;
 }
 
-static void collect(struct probes *p, const struct call_log *log)
+static void collect(struct search *p, const struct call_log *log)
 {
     for (size_t i = 0; i < log->count; i++) {
         p->writes = p->writes || log->calls[i].writes;
@@ -53,13 +52,16 @@ static void collect(struct probes *p, const struct call_log *log)
     qsort(p->answered, p->answered_count, sizeof *p->answered, by_end);
 }
 
-/* Returns the least latency of the first DOWNTIME_NEIGHBOURS answered writes, or 0 without any. */
-static uint64_t fastest_us(const struct probes *p, const struct logged_call *calls, size_t count)
+/* Returns the least latency of the first DOWNTIME_NEIGHBOURS answered writes, or reads, that began
+ * at from_us or later. Returns 0 without any. */
+static uint64_t fastest_us(bool writes, const struct logged_call *calls, size_t count,
+                           uint64_t from_us)
 {
     uint64_t least_us = UINT64_MAX;
     uint32_t seen = 0;
     for (size_t i = 0; i < count && seen < DOWNTIME_NEIGHBOURS; i++) {
-        if (call_is_answered(&calls[i]) && calls[i].writes == p->writes) {
+        if (call_is_answered(&calls[i]) && calls[i].writes == writes &&
+            calls[i].start_us >= from_us) {
             least_us = u64_min(least_us, calls[i].end_us - calls[i].start_us);
             seen++;
         }
@@ -68,11 +70,12 @@ static uint64_t fastest_us(const struct probes *p, const struct logged_call *cal
 }
 
 /* `later` is the index in `tried` of the first call that starts after the gap. */
-static uint64_t limit_us(const struct probes *p, size_t later)
+static uint64_t limit_us(const struct search *p, size_t later)
 {
     size_t before = (size_t) u64_min(p->ending, DOWNTIME_NEIGHBOURS);
-    uint64_t latency_us = u64_max(fastest_us(p, p->answered + p->ending - before, before),
-                                  fastest_us(p, p->tried + later, p->tried_count - later));
+    uint64_t latency_us =
+        u64_max(fastest_us(p->writes, p->answered + p->ending - before, before, 0),
+                fastest_us(p->writes, p->tried + later, p->tried_count - later, 0));
     return u64_max(DOWNTIME_FACTOR * latency_us, p->scenario->options[OPTION_HEARTBEAT]);
 }
 
@@ -83,7 +86,7 @@ static uint64_t unanswered_us(const struct logged_call *call, const struct gap *
     return call->end_us <= gap->from_us ? 0 : to_us - u64_max(call->start_us, gap->from_us);
 }
 
-static uint64_t down_us(struct probes *p, const struct gap *gap)
+static uint64_t down_us(struct search *p, const struct gap *gap)
 {
     while (p->oldest < p->tried_count && p->tried[p->oldest].end_us <= gap->from_us) {
         p->oldest++;
@@ -94,30 +97,31 @@ static uint64_t down_us(struct probes *p, const struct gap *gap)
     }
     uint64_t limit = limit_us(p, later);
     uint64_t longest_us = 0;
-    uint32_t used_nodes = 0; /* These three are sets of bits. */
+    uint32_t used_nodes = 0; /* These two are sets of bits. */
     uint32_t overdue_nodes = 0;
-    uint64_t overdue_clients = 0;
-    STATIC_ASSERT(SCENARIO_CLIENTS_MAX <= 64, "each client has a bit");
+    bool is_overdue[SCENARIO_CLIENTS_MAX] = {false};
+    uint32_t overdue_clients = 0;
     for (size_t i = p->oldest - u64_min(p->oldest, DOWNTIME_RECENT); i < later; i++) {
         const struct logged_call *call = &p->tried[i];
         uint64_t waited_us = unanswered_us(call, gap);
         used_nodes |= 1U << call->node;
         if (waited_us > limit) {
             overdue_nodes |= 1U << call->node;
-            overdue_clients |= UINT64_C(1) << call->client;
+            overdue_clients += !is_overdue[call->client];
+            is_overdue[call->client] = true;
             longest_us = u64_max(longest_us, call->writes == p->writes ? waited_us : 0);
         }
     }
     uint32_t majority = ((uint32_t) __builtin_popcount(used_nodes) / 2) + 1;
     bool most_nodes = (uint32_t) __builtin_popcount(overdue_nodes) >= majority;
-    bool all_clients = (uint32_t) __builtin_popcountll(overdue_clients) == p->scenario->clients;
+    bool all_clients = overdue_clients == p->scenario->clients;
     bool clients_suffice = p->scenario->steps_count == 0 || p->scenario->clients < majority;
     return most_nodes || (all_clients && clients_suffice) ? longest_us : 0;
 }
 
 struct gap *downtime_gaps(const struct record *r, size_t *ret_count)
 {
-    struct probes p = {.scenario = r->scenario};
+    struct search p = {.scenario = r->scenario};
     collect(&p, &r->calls);
     struct gap *gaps = xcalloc(p.answered_count + 1, sizeof *gaps);
     size_t count = 0;
@@ -143,4 +147,51 @@ struct gap *downtime_gaps(const struct record *r, size_t *ret_count)
     free(p.answered);
     *ret_count = count;
     return gaps;
+}
+
+/* Returns the answered probes and the answered writes that show service, in the order of their end.
+ */
+static struct logged_call *served_calls(const struct record *r, size_t *ret_count)
+{
+    size_t total = r->calls.count + r->probes.count;
+    struct logged_call *calls = xcalloc(total + 1, sizeof *calls);
+    size_t count = 0;
+    for (size_t i = 0; i < total; i++) {
+        struct logged_call *call = &calls[count];
+        *call = *record_call(r, i);
+        count += call->writes && call_is_answered(call) &&
+                 call_shows_service(r->scenario, call->kind, call->repeated);
+    }
+    qsort(calls, count, sizeof *calls, by_end);
+    *ret_count = count;
+    return calls;
+}
+
+struct downtime downtime_measure(const struct record *r)
+{
+    const uint64_t *options = r->scenario->options;
+    struct downtime d = {0};
+    size_t count;
+    struct logged_call *calls = served_calls(r, &count);
+    uint64_t end_us = record_end_us(r);
+    uint64_t from_us = u64_max(r->warm_up_us, scenario_workload_us(r->scenario));
+    if (count > 0 && calls[0].end_us <= DOWNTIME_START_ELECTIONS * options[OPTION_ELECTION]) {
+        from_us = u64_max(from_us, calls[0].end_us);
+    }
+    for (size_t i = 0; from_us < end_us; i++) {
+        uint64_t to_us = u64_max(from_us, i < count ? u64_min(calls[i].end_us, end_us) : end_us);
+        d.longest_gap_us = u64_max(d.longest_gap_us, to_us - from_us);
+        if (to_us - from_us > options[OPTION_HEARTBEAT]) {
+            size_t before = (size_t) u64_min(i, DOWNTIME_NEIGHBOURS);
+            uint64_t latency_us = u64_max(fastest_us(true, calls + i - before, before, 0),
+                                          fastest_us(true, calls + i, count - i, to_us));
+            if (to_us - from_us > options[OPTION_HEARTBEAT] + DOWNTIME_FACTOR * latency_us) {
+                d.total_us += to_us - from_us;
+                d.windows++;
+            }
+        }
+        from_us = to_us;
+    }
+    free(calls);
+    return d;
 }

@@ -99,19 +99,19 @@ static void count_calls(const struct record *r, struct measured *m)
             count_call(call, m->values);
         }
         if (call->outcome == CALL_ANSWERED && !call->retried && call->kind != SCENARIO_OP_LOCAL &&
-            call->kind != SCENARIO_OP_COMPACT) {
+            call->kind != SCENARIO_OP_COMPACT && !call->repeated) {
             m->writes += call->writes;
             m->reads += !call->writes;
         }
     }
 }
 
-/* When the first write that started at from_us or later was answered; UINT64_MAX: none was. */
+/* When the first write or probe that started at from_us or later was answered, or UINT64_MAX. */
 static uint64_t first_answer_us(const struct record *r, uint64_t from_us)
 {
     uint64_t first_us = UINT64_MAX;
-    for (size_t i = 0; i < r->calls.count; i++) {
-        const struct logged_call *call = &r->calls.calls[i];
+    for (size_t i = 0; i < r->calls.count + r->probes.count; i++) {
+        const struct logged_call *call = record_call(r, i);
         if (call->writes && call_is_answered(call) && call->start_us >= from_us &&
             call->start_us <= r->scenario->length_us) {
             first_us = u64_min(first_us, call->end_us);
@@ -157,6 +157,7 @@ static double slow_period_us(const struct record *r, uint64_t fault_us)
     uint64_t until_us = fault_us;
     int64_t lead = 0; /* slow writes minus the others */
     int64_t lead_max = 0;
+    bool was_last = false; /* the previous write was the last one of the slow period so far */
     for (size_t i = 0; i < r->calls.count; i++) {
         const struct logged_call *call = &r->calls.calls[i];
         if (!call->writes || call->outcome == CALL_ABANDONED || call->start_us < fault_us ||
@@ -165,9 +166,11 @@ static double slow_period_us(const struct record *r, uint64_t fault_us)
         }
         bool fast = call_is_answered(call) && (double) (call->end_us - call->start_us) <= limit_us;
         lead += fast ? -1 : 1;
-        if (lead > lead_max) {
+        until_us = was_last && fast ? u64_min(until_us, call->start_us) : until_us;
+        was_last = lead > lead_max;
+        if (was_last) {
             lead_max = lead;
-            until_us = call->start_us;
+            until_us = u64_max(until_us, u64_min(call->end_us, record_end_us(r)));
         }
     }
     return (double) (until_us - fault_us);
@@ -228,6 +231,12 @@ static void find_gaps(const struct record *r, struct measured *m)
         note_gap(r, m, &gaps[i]);
     }
     free(gaps);
+    m->estimated = r->scenario->probes != SWITCH_ON;
+    if (!m->estimated) {
+        const struct downtime d = downtime_measure(r);
+        m->values[MEASURE_DOWN] = (double) d.total_us;
+        m->values[MEASURE_WINDOWS] = d.windows;
+    }
 }
 
 /* What the trace shows. */
@@ -380,11 +389,19 @@ void measure_record(const struct record *r, struct measured *m)
     memset(m, 0, sizeof *m);
     m->skipped = r->skipped;
     m->red = r->result.red;
+    m->only_missed = r->result.only_missed;
+    m->only_stuck = r->result.only_stuck;
+    m->stranded = r->result.stranded;
+    m->probed = r->result.probes > 0;
     m->is_void = run_is_void(&r->result);
     m->undecided = r->result.counts[COUNT_UNDECIDED] > 0;
     m->seed = r->scenario->seed;
     (void) snprintf(m->property, sizeof m->property, "%s", r->result.property);
     (void) snprintf(m->text, sizeof m->text, "%s", m->is_void ? r->result.unmet : r->result.text);
+    if (run_is_violated(&r->result) && r->result.missed[0] != '\0') {
+        (void) snprintf(m->text, sizeof m->text, "%.450s; also missed %.300s", r->result.text,
+                        r->result.missed);
+    }
     m->bucket_us = bucket_us_of(r->scenario->length_us);
     m->buckets = (uint32_t) (record_end_us(r) / m->bucket_us);
     m->values[MEASURE_DETECT] = NAN;
@@ -410,7 +427,7 @@ void measure_record(const struct record *r, struct measured *m)
     m->values[MEASURE_DUPLICATED] = known(r, loss_duplicated(r->history));
     find_costs(r, m);
     measure_sites(r, m->sites);
-    if (!r->result.red && !r->skipped && !m->is_void) {
+    if (!run_is_violated(&r->result) && !r->skipped && !m->is_void) {
         (void) snprintf(m->missing_step, sizeof m->missing_step, "%s",
                         m->values[MEASURE_OK] == 0 ? "an answered operation" : r->result.skipped);
         m->missing = m->missing_step[0] != '\0';

@@ -16,15 +16,16 @@
  *     latency       of single calls; one that timed out counts with the time that it waited
  *     detect        fault to the first sign that a node noticed: candidate, step-down
  *     elect         fault to the first leader of a higher epoch than the one at the fault
- *     first_commit  fault to the first answered write that was called after it
+ *     first_commit  fault to the first answered write or probe that was called after it
  *     campaigns     nodes that began to stand for election, or did again in a higher epoch; a
  *                   pre-vote and the election that follows it are one
  *     gap           longest time without an answered write, whatever the reason
- *     down          sum of the gaps in which calls were overdue at most nodes (downtime.h)
+ *     down          sum of the gaps in which no node could answer a write (downtime.h)
  *     windows       the number of these gaps
  *     slow          fault to the moment up to which slow writes outnumber the others by the most.
  *                   A write is slow unless it is answered within DOWNTIME_FACTOR times the median
- *                   before the fault
+ *                   before the fault. The period includes the wait for these slow writes, until the
+ *                   next fast one begins
  *     lost          acknowledged writes that a later state does not have (K1, D1): list elements
  *                   missing from the last read of their list; values of registers that a last read
  *                   does not reflect although nothing was written since
@@ -73,7 +74,7 @@ enum measure {
 #define X(name, word) MEASURE_##name##_P50, MEASURE_##name##_P99,
     SCENARIO_OP_MAP(X)
 #undef X
-    MEASURE_SLOW, /* A new measure goes last, so that the columns of the CSV keep their places. */
+    MEASURE_SLOW, /* In the CSV, the column of a new measure must follow all that are there. */
     MEASURES,
     MEASURE_BY_KIND = MEASURE_SLOW - 2 * SCENARIO_OPS, /* the first latency of a kind of call */
 };
@@ -103,6 +104,9 @@ struct measured {
     bool done; /* false: the run died before it was measured */
     bool skipped;
     bool red;
+    bool only_missed, only_stuck, stranded; /* see struct run_result */
+    bool estimated;                         /* no probes have measured its downtime */
+    bool probed;                            /* probes may have affected its other numbers */
     bool undecided;
     bool is_void; /* it missed a `require` line, which `text` names; its numbers do not count */
     /* A step has not acted (run_effect.h), or no client was answered. Such a run proves less than

@@ -26,6 +26,7 @@ void record_release(struct record *r)
     free(r->events);
     history_free(r->history);
     call_log_release(&r->calls);
+    call_log_release(&r->probes);
     map_release(&r->requests);
     memset(r, 0, sizeof *r);
 }
@@ -124,11 +125,12 @@ struct trace_sink record_sink(struct record *r)
 
 struct run_hooks record_hooks(struct record *r)
 {
-    return (struct run_hooks){.trace = record_sink(r), .history = r->history, .calls = &r->calls};
+    return (struct run_hooks){
+        .trace = record_sink(r), .history = r->history, .calls = &r->calls, .probes = &r->probes};
 }
 
 uint64_t record_end_us(const struct record *r)
 {
     uint64_t length_us = r->scenario->length_us;
-    return r->result.red ? u64_min(length_us, r->result.at_us) : length_us;
+    return run_is_violated(&r->result) ? u64_min(length_us, r->result.at_us) : length_us;
 }

@@ -26,6 +26,7 @@ struct record {
     size_t events_capacity;
     struct history *history; /* owned */
     struct call_log calls;
+    struct call_log probes;
     uint64_t warm_up_us; /* scenario_warm_up_us */
     uint64_t messages;   /* these two: from the warm-up to the end of the faults */
     uint64_t rounds;
@@ -44,6 +45,12 @@ void record_release(struct record *r);
 void record_event(struct record *r, const struct trace_event *event);
 struct trace_sink record_sink(struct record *r); /* valid while r is */
 struct run_hooks record_hooks(struct record *r); /* those that fill all of the record */
+
+/* Returns one of the calls, or from calls.count on, one of the probes. */
+static inline const struct logged_call *record_call(const struct record *r, size_t i)
+{
+    return i < r->calls.count ? &r->calls.calls[i] : &r->probes.calls[i - r->calls.count];
+}
 
 /* Until when it is measured: the end of the faults, or when it turned red before. */
 uint64_t record_end_us(const struct record *r);

@@ -103,9 +103,12 @@ const char *run_count_text(uint32_t count);
 /* Plain data: may be copied, and sent through a pipe. */
 struct run_result {
     bool red;
+    bool only_missed; /* It is red for its `expect` lines alone, and has passed every check. */
+    bool only_stuck;  /* It is red for a lack of progress, and the answers until then were right. */
     char property[8]; /* "R6"; "" when it is none of the table: a node that stopped for no reason
                          ... */
     char text[768];   /* one line */
+    char missed[640]; /* the `expect` lines that the run has missed, and by how much; "": none */
     char unmet[640];  /* the first `require` line that the run has missed, and why; "": none */
     char skipped[96]; /* the first step that acted less often than the script says; "": none */
     uint64_t at_us;   /* of the violation */
@@ -116,6 +119,10 @@ struct run_result {
     uint64_t gap_us;     /* longest time without an answered write, from the first one to the end of
                             faults */
     uint64_t stall_us;   /* like gap_us, but counts only the time with a quorum (run_outage.h) */
+    uint64_t probes;     /* how many were sent */
+    /* In some fault, the clients spent most of their time waiting at nodes without a majority,
+     * although other nodes had one. */
+    bool stranded;
     uint64_t settle_us;  /* how long the end took */
     uint64_t counts[RUN_COUNTS];
     uint64_t length_counts[RUN_COUNTS]; /* the same, from the start to the end of the faults */
@@ -132,6 +139,21 @@ static inline bool run_is_void(const struct run_result *result)
 {
     return result->unmet[0] != '\0';
 }
+
+/* Returns whether the run is red for more than its `expect` lines. */
+static inline bool run_is_violated(const struct run_result *result)
+{
+    return result->red && !result->only_missed;
+}
+
+/* The checker gave up on the history, so the run has neither passed nor failed. */
+static inline bool run_is_undecided(const struct run_result *result)
+{
+    return !result->red && result->counts[COUNT_UNDECIDED] > 0;
+}
+
+#define RUN_UNDECIDED_TEXT                                                                         \
+    "the linearizability checker gave up; use more keys, fewer clients or a shorter run"
 
 /* Where a picture of a red run shows the violation. */
 static inline uint64_t run_shown_us(const struct run_result *result)
@@ -151,6 +173,8 @@ struct run_hooks {
     void *message_ctx;
     struct history *history; /* filled with what clients saw; NULL: kept inside */
     struct call_log *calls;  /* filled with each call of the clients (call_log.h); may be NULL */
+    struct call_log *probes; /* filled with each probe; may be NULL */
+    bool unbounded;          /* the script's bounds on time and traffic do not apply */
     uint64_t stop_us;        /* ends the run there, unjudged; 0: not */
     /* Called in each turn until the faults end. It may break things by run_step, and ends the
      * faults before the scenario's length by returning true. So a test of real processes can wait
@@ -160,7 +184,7 @@ struct run_hooks {
 };
 
 /* Is this what the scenario expects? A control (`expect red`) must be red, and by the property it
- * names, if it names one; everything else must not. No run may be void. */
+ * names, if it names one; everything else must not. No run may be void or undecided. */
 bool run_as_expected(const struct scenario *scenario, const struct run_result *result);
 
 #endif

@@ -22,7 +22,8 @@ const char *run_count_text(uint32_t count)
 bool run_as_expected(const struct scenario *scenario, const struct run_result *result)
 {
     if (!scenario->expect_red || !result->red) {
-        return scenario->expect_red == result->red && !run_is_void(result);
+        return scenario->expect_red == result->red && !run_is_void(result) &&
+               !run_is_undecided(result);
     }
     return scenario->expect_property[0] == '\0' ||
            strcmp(scenario->expect_property, result->property) == 0;
@@ -72,6 +73,7 @@ void run_turn(struct run *r)
             r->deadline_us = r->length_us;
         }
         run_stall_update(r);
+        availability_update(r->availability);
     }
     restart_nodes(r, now);
     if (now >= director_of(r)->warm_up_us) {
@@ -135,6 +137,9 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     r->values = &d->values;
     r->ledger = &d->ledger;
     r->outages = &d->outages;
+    r->availability = &d->availability;
+    d->availability.run = r;
+    d->awaits_voters = scenario->voters != 0;
     run_values_init(&d->values);
     run_ledger_begin(r);
     trigger_init(&r->trigger, scenario);
@@ -166,6 +171,9 @@ void run_free(struct run *r)
 {
     if (r == NULL) {
         return;
+    }
+    if (r->phase != PHASE_OVER) {
+        run_end_early(r);
     }
     if (r->phase == PHASE_FAULTS) { /* red or stopped meanwhile */
         run_count_world(r, r->result->length_counts);

@@ -55,7 +55,9 @@ enum {
     RUN_OPERATORS_MAX = 8,
     RUN_HOLDERS_FIRST = SCENARIO_CLIENTS_MAX + RUN_OPERATORS_MAX,
     RUN_USERS_FIRST = RUN_HOLDERS_FIRST + SCENARIO_HOLDERS_MAX,
-    RUN_CALLERS_MAX = RUN_USERS_FIRST + SCENARIO_USERS_MAX,
+    RUN_PROBES_FIRST = RUN_USERS_FIRST + SCENARIO_USERS_MAX,
+    RUN_PROBES_MAX = 256, /* Each open probe has a number; a further one replaces the oldest. */
+    RUN_CALLERS_MAX = RUN_PROBES_FIRST + RUN_PROBES_MAX,
 };
 
 /* The member that has a node's address. */
@@ -151,6 +153,8 @@ struct world_ops {
 
     /* Adds what only the world counts; at the end of the faults and at the end of the run. */
     void (*count)(struct world *w, uint64_t counts[RUN_COUNTS]);
+    /* Returns the node at which an open call waits now, or 0. NULL if calls never move. */
+    uint32_t (*waits_at)(struct world *w, uint32_t client);
 };
 
 enum { RUN_PREFIX_MAX = 256 };
@@ -256,6 +260,11 @@ void run_reason_gone(struct run *r, uint32_t node, enum run_reason reason);
 /* A violation, of a property of docs/internals/properties.md or ""; the first one stays. */
 void run_fail(struct run *r, const char *property, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* The script's line `expect WORD` is missed. The run goes on, and at its end it fails on `property`
+ * unless it has violated another one. Only the first report about each line counts. */
+void run_miss(struct run *r, const char *word, const char *property, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
 
 /* By node: those of this known configuration, or of the last one before it that is listed. */
 const struct run_member *run_members(const struct run *r, uint32_t number);

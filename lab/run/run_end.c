@@ -17,6 +17,7 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "lab/check/lincheck.h"
@@ -46,7 +47,7 @@ static uint64_t patience(const struct run *r)
 
 static bool must_serve(const struct run *r)
 {
-    return r->scenario->voters != 0 || run_majority(r);
+    return director_of(r)->awaits_voters || run_majority(r);
 }
 
 /* What a script expects of the whole run. */
@@ -57,25 +58,24 @@ static void check_totals(struct run *r)
     run_count_world(r, counts);
     uint64_t writes = r->result->length_counts[COUNT_WRITES_OK];
     if (writes < s->writes_min) {
-        run_fail(r, "R11", "%" PRIu64 " writes were answered, but the script expects %u", writes,
-                 s->writes_min);
+        run_miss(r, "writes", "R11", "%" PRIu64 " writes were answered", writes);
     }
     if (s->leaders_max != 0 && r->leaders > s->leaders_max) {
-        run_fail(r, "R11", "the cluster had %" PRIu64 " leaders, but the script allows %u",
-                 r->leaders, s->leaders_max);
+        run_miss(r, "leaders", "R11", "the cluster had %" PRIu64 " leaders", r->leaders);
     }
-    if (s->settled_us != 0 && (r->result->settle_us == 0 || r->result->settle_us > s->settled_us)) {
-        run_fail(r, "R11",
-                 "the nodes agreed %" PRIu64 " us after the faults (0: never), but the script "
-                 "allows %" PRIu64 " us",
-                 r->result->settle_us, s->settled_us);
+    if (s->settled_us != 0 && r->result->settle_us == 0) {
+        run_miss(r, "settled", "R11", "the nodes never agreed");
+    } else if (s->settled_us != 0 && r->result->settle_us > s->settled_us) {
+        run_miss(r, "settled", "R11", "the nodes agreed %s after the faults",
+                 run_time(r->result->settle_us).text);
     }
     if (s->overhead_percent != 0 &&
         counts[COUNT_BYTES] * 100 > counts[COUNT_PAYLOAD] * (100 + s->overhead_percent)) {
-        run_fail(r, "N1",
-                 "nodes sent %" PRIu64 " bytes for a payload of %" PRIu64 ", but the script allows "
-                 "an overhead of %u %%",
-                 counts[COUNT_BYTES], counts[COUNT_PAYLOAD], s->overhead_percent);
+        run_miss(r, "overhead", "N1",
+                 "nodes sent %" PRIu64 " bytes for a payload of %" PRIu64 ", which is %.1f%% more",
+                 counts[COUNT_BYTES], counts[COUNT_PAYLOAD],
+                 100.0 * (double) (counts[COUNT_BYTES] - counts[COUNT_PAYLOAD]) /
+                     (double) u64_max(counts[COUNT_PAYLOAD], 1));
     }
     if (s->overhead_percent == 0 && s->options[OPTION_WASTE_CHECK] != 0 &&
         !own_engine_is(s->engine) &&
@@ -85,13 +85,11 @@ static void check_totals(struct run *r)
     }
 }
 
-static void finish(struct run *r)
+static void check_history(struct run *r)
 {
     const struct lincheck_options options = {.steps_max = LINCHECK_STEPS_MAX};
     struct lincheck_report report;
     enum lincheck_verdict verdict = lincheck_run(r->history, &options, &report);
-    r->phase = PHASE_OVER;
-    run_workloads_phase_begins(r);
     if (verdict == LINCHECK_WRONG) {
         if (!r->result->red) {
             r->result->seen_us = history_get(r->history, report.op)->return_ns / 1000;
@@ -105,10 +103,43 @@ static void finish(struct run *r)
     if (r->ledger->checker != NULL) {
         (void) ledger_audit(r->ledger->checker);
     }
+}
+
+/* A missed expectation fails a run last, so that every violation outranks it. */
+static void fail_if_missed(struct run *r)
+{
+    struct run_result *result = r->result;
+    if (!result->red && result->missed[0] != '\0') {
+        result->red = true;
+        result->only_missed = r->phase == PHASE_OVER;
+        result->unmet[0] = '\0';
+        (void) snprintf(result->text, sizeof result->text, "missed %s", result->missed);
+    }
+}
+
+static void finish(struct run *r)
+{
+    r->phase = PHASE_OVER;
+    run_workloads_phase_begins(r);
+    check_history(r);
     check_totals(r);
     if (!r->result->red) {
         run_check_requirements(r);
     }
+    fail_if_missed(r);
+}
+
+/* A wrong answer also outranks the lack of progress that has ended a run. */
+void run_end_early(struct run *r)
+{
+    struct run_result *result = r->result;
+    if (result->red && strcmp(result->property, "R11") == 0) {
+        result->red = false;
+        check_history(r);
+        result->only_stuck = !result->red;
+        result->red = true;
+    }
+    fail_if_missed(r);
 }
 
 static void drain(struct run *r, bool late)
@@ -128,26 +159,20 @@ static void begin_drain(struct run *r)
 
 static void check_gap(struct run *r)
 {
-    const struct scenario *s = r->scenario;
     uint64_t write_us = r->outages->stall.write_us;
-    uint64_t limit = s->gap_elections * s->options[OPTION_ELECTION];
     if (write_us != 0 && write_us < r->length_us) {
         r->result->gap_us = u64_max(r->result->gap_us, r->length_us - write_us);
     }
-    uint64_t gap = write_us == 0 ? r->length_us : r->result->gap_us;
-    if (s->gap_elections != 0 && gap > limit) {
-        run_fail(r, "R11",
-                 "no write was answered for %" PRIu64 " us; the limit is %u election timeouts", gap,
-                 s->gap_elections);
-    }
+    availability_conclude(r->availability);
 }
 
 static void check_leader(struct run *r)
 {
     uint32_t wanted = r->scenario->last_leader;
-    if (wanted != 0 && run_leader(r) != wanted) {
-        run_fail(r, "R11", "node %u leads (0: none does), but the script expects node %u",
-                 run_leader(r), wanted);
+    if (wanted != 0 && run_leader(r) == 0) {
+        run_miss(r, "leader", "R11", "no node leads");
+    } else if (wanted != 0 && run_leader(r) != wanted) {
+        run_miss(r, "leader", "R11", "node %u leads", run_leader(r));
     }
 }
 
@@ -165,8 +190,7 @@ static void check_median(struct run *r)
         fast += op->result == HIST_OK && op->return_ns - op->call_ns <= limit_us * 1000;
     }
     if (2 * fast <= calls) {
-        run_fail(r, "R11", "only %u of %u calls were answered within %" PRIu64 " us", fast, calls,
-                 limit_us);
+        run_miss(r, "median", "R11", "only %u of %u calls were answered that fast", fast, calls);
     }
 }
 
@@ -177,9 +201,6 @@ static void heal(struct run *r)
     if (engine_has_leader(run_engine(r))) { /* both depend on where the leader runs */
         check_leader(r);
         check_median(r);
-    }
-    if (run_over(r)) {
-        return;
     }
     run_count_world(r, r->result->length_counts);
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
@@ -256,12 +277,35 @@ static void fail_unsettled(struct run *r, const char *what)
              what, text, r->newest, busy != NULL ? busy : "nobody");
 }
 
+/* The run waits for `expect voters` until its deadline, and then settles without them. */
+static bool awaits_voters(struct run *r, uint64_t now)
+{
+    uint32_t voters = 0;
+    uint32_t running = 0;
+    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
+        voters += run_votes(run_member(r, i));
+        running += run_votes(run_member(r, i)) && r->nodes[i].up && run_is_member(r, i);
+    }
+    if (!director_of(r)->awaits_voters || (voters == r->scenario->voters && running == voters)) {
+        return false;
+    }
+    if (now >= r->deadline_us) {
+        run_miss(r, "voters", "R11", "the cluster has %u voters, of which %u run", voters, running);
+        director_of(r)->awaits_voters = false;
+        r->deadline_us = now + r->patience_us;
+    }
+    return true;
+}
+
 static void settle(struct run *r, uint64_t now)
 {
     bool idle = run_workloads_busy(r) == NULL;
     /* a state may be lost for good */
     if (idle ? now >= director_of(r)->ask_us : now >= r->deadline_us) {
         ask_all(r, now);
+    }
+    if (awaits_voters(r, now)) {
+        return;
     }
     const char *owed = run_members_owed(r);
     if (idle && owed == NULL && (r->world->unmanaged || agree(r))) {

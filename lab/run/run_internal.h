@@ -11,6 +11,7 @@
 #ifndef SYNOD_LAB_RUN_RUN_INTERNAL_H
 #define SYNOD_LAB_RUN_RUN_INTERNAL_H
 
+#include "lab/run/core/availability.h"
 #include "lab/run/core/run_ledger.h"
 #include "lab/run/core/run_outage.h"
 #include "lab/run/run_effect.h"
@@ -24,10 +25,12 @@ struct director {
     struct run_values values;
     struct run_ledger ledger;
     struct run_outages outages;
+    struct availability availability;
     struct workload *workloads[WORKLOADS_MAX + 1]; /* in the order of their turns, and then NULL */
     struct run_steps steps;
     uint64_t warm_up_us;     /* when the warm-up ends; UINT64_MAX once it has */
     uint64_t ask_us;         /* PHASE_SETTLE: when nodes are asked how they are */
+    bool awaits_voters;      /* the script has `expect voters`, and has not missed it yet */
     uint64_t strict_leaders; /* run.leaders when PHASE_STRICT began */
     uint32_t strict_newest;  /* the configuration then; a node outside of the core may join later */
 };
@@ -55,6 +58,7 @@ void run_heal(struct run *r, bool all);
 
 /* run_end.c */
 void run_end_turn(struct run *r, uint64_t now);
+void run_end_early(struct run *r); /* completes the verdict of a run that has not come to its end */
 
 /* run_require.c */
 void run_check_requirements(struct run *r); /* at the end of a run that is not red */

@@ -101,6 +101,7 @@ static void join(struct run *r, uint32_t from, uint32_t to)
 static void change_link(struct run *r, const struct scenario_step *step, uint32_t from, uint32_t to)
 {
     struct link_state *state = &r->links[from][to];
+    availability_link_changes(r->availability, from, to);
     switch (step->kind) {
     case STEP_CUT:
     case STEP_ISOLATE:
@@ -186,6 +187,7 @@ static bool fault(struct run *r, const struct scenario_step *step, uint32_t node
         note(r, node, step, effect.counter);
     }
     run_stall_fault(r, node, step);
+    availability_fault(r->availability, node, step);
     r->nodes[node].reasons |= faults[step->kind].reason;
     director_of(r)->steps.disk_errors += faults[step->kind].reason == REASON_DISK_FAILS ? 1 : 0;
     (void) run_workloads_step(r, node, step); /* The world has carried it out. */

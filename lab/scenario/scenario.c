@@ -15,7 +15,7 @@
 #include "kv/replica/replica_defaults.h"
 #include "lab/scenario/scenario_field.h"
 
-enum { START_ELECTIONS = 8, WARM_UP_ELECTIONS = 4, WARM_UP_PARTS = 4 };
+enum { START_ELECTIONS = 8, WARM_UP_ELECTIONS = 4, WARM_UP_PARTS = 4, AMPLE_SESSIONS_MIN = 128 };
 
 /* Where an option stands in struct replica_options. */
 static const struct {
@@ -64,6 +64,16 @@ uint64_t scenario_warm_up_us(const struct scenario *s)
         }
     }
     return end_us;
+}
+
+uint64_t scenario_available_us(const struct scenario *s)
+{
+    return s->available_us + s->gap_elections * s->options[OPTION_ELECTION];
+}
+
+uint64_t scenario_ample_sessions(const struct scenario *s)
+{
+    return u64_max(AMPLE_SESSIONS_MIN, UINT64_C(2) * s->clients);
 }
 
 uint32_t scenario_founders(const struct scenario *s)

@@ -35,7 +35,7 @@ struct replica_options;
 
 enum {
     SCENARIO_NODES_MAX = 7,
-    SCENARIO_CLIENTS_MAX = 64,
+    SCENARIO_CLIENTS_MAX = 1024,
     SCENARIO_STREAMS_MAX = 8,
     SCENARIO_HOLDERS_MAX = 8,
     SCENARIO_USERS_MAX = 8,
@@ -126,6 +126,9 @@ enum scenario_disk_call { SCENARIO_CALL_WRITE = 1, SCENARIO_CALL_SYNC = 2 };
 /* Whether a link carries datagrams, which overtake each other, instead of TCP. See
  * scenario_reorders for a script that does not say. */
 enum scenario_reorder { REORDER_UNSAID, REORDER_OFF, REORDER_ON };
+
+/* An `on` or `off` that a script may leave out. */
+enum scenario_switch { SWITCH_UNSAID, SWITCH_OFF, SWITCH_ON };
 
 /* ENGINE is an enum engine_id, or the engine that runs, or the one after that, in a circle. */
 enum scenario_engine { SCENARIO_ENGINE_SAME = 0, SCENARIO_ENGINE_NEXT = ENGINE_RAFT + 1 };
@@ -360,6 +363,8 @@ struct scenario {
     bool reads_local;    /* `get` asks one node's state without a quorum, and is held to be what a
                             linearizable read is: a control, whose runs can be red */
     uint64_t timeout_us; /* of a call */
+    uint8_t sticky;      /* enum scenario_switch: a client stays at its node until a call fails */
+    uint8_t probes;      /* enum scenario_switch; see lab/run/workloads/probes.c */
     uint32_t mix[SCENARIO_OPS];
     uint32_t retry_percent; /* of calls without an answer that are retried elsewhere: `retry 50%`
                                on the clients line */
@@ -377,6 +382,7 @@ struct scenario {
     struct scenario_requirement requirements[SCENARIO_REQUIREMENTS_MAX];
     uint32_t requirements_count;
     uint32_t gap_elections; /* expect gap, available: after scenario_start_us; 0: none */
+    uint64_t available_us;  /* takes the place of gap_elections if the script gives a time */
     uint64_t answers_us;    /* expect answers: clients begin then, no call may fail; 0: no */
     uint32_t voters; /* expect voters: so many run at the end, and no other is left; 0: any */
     uint32_t writes_min;       /* expect writes: answered before the faults end; 0: any */
@@ -426,6 +432,12 @@ uint64_t scenario_start_us(const struct scenario *s);
  * the clients begin, but no later than a quarter of their time, or than a step can first be due. */
 uint64_t scenario_warm_up_us(const struct scenario *s);
 
+/* Returns the limit of `expect available`, or 0 if there is none. */
+uint64_t scenario_available_us(const struct scenario *s);
+
+/* Returns the size of a session table in which no client's session gets evicted. */
+uint64_t scenario_ample_sessions(const struct scenario *s);
+
 /* Nodes 1 to this one found the cluster, each under its number as its id. */
 uint32_t scenario_founders(const struct scenario *s);
 
@@ -456,6 +468,8 @@ MUST_USE int scenario_parse(struct bytes text, struct scenario *ret_scenario, st
 MUST_USE int scenario_print(const struct scenario *s, struct buf *out); /* ERR_LIMIT: out is full */
 void scenario_print_step(const struct scenario_step *step,
                          struct buf *out); /* one line without newline; cut when out is full */
+/* Adds the line `expect WORD ...` without a newline, if the script has it. */
+void scenario_print_expectation(const struct scenario *s, const char *word, struct buf *out);
 
 /* Reads a file, parses and checks it; the error line names the file. ret_scenario is initialised,
  * also on failure. Errors: ERR_NOT_FOUND, ERR_IO, ERR_TOO_LARGE, ERR_INVALID. */

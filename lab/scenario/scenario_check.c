@@ -124,7 +124,7 @@ static int check_pairs(const struct scenario *s, struct buf *error)
          "reads local: there are no gets in the mix"},
         {weights == 0 && s->clients > 0,
          "mix: the clients have nothing to do; at least one weight must be above 0"},
-        {s->expect_red && (s->gap_elections != 0 || s->answers_us != 0),
+        {s->expect_red && (scenario_available_us(s) != 0 || s->answers_us != 0),
          "expect red: a run cannot be expected to be both red and available"},
         {s->answers_us >= s->length_us, "expect answers: the time must be before `length`"},
         {s->warm_up_us >= s->length_us, "warm-up: it must end before `length`"},

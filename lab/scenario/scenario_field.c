@@ -44,6 +44,8 @@ const struct field scenario_fields[] = {
     {"clients", "streams", UNIT_COUNT, IN(streams), 1, SCENARIO_STREAMS_MAX, true},
     {"clients", "holders", UNIT_COUNT, IN(holders), 1, SCENARIO_HOLDERS_MAX, true},
     {"clients", "users", UNIT_COUNT, IN(users), 1, SCENARIO_USERS_MAX, true},
+    {"clients", "sticky", UNIT_REORDER, IN(sticky), SWITCH_OFF, SWITCH_ON, true},
+    {"clients", "probes", UNIT_REORDER, IN(probes), SWITCH_OFF, SWITCH_ON, true},
 #define X(name, word) {"mix", word, UNIT_COUNT, IN(mix[SCENARIO_OP_##name]), 0, MILLION, true},
     SCENARIO_OP_MAP(X)
 #undef X
@@ -57,6 +59,7 @@ const struct field scenario_fields[] = {
     {"disk", "read", UNIT_TIME, IN(reads), 0, SCENARIO_HOUR_US, false},
     {"mode", "hub", UNIT_COUNT, IN(hub), 1, SCENARIO_NODES_MAX, true},
     {"expect", "gap", UNIT_COUNT, IN(gap_elections), 1, 1000, true},
+    {"expect", "available", UNIT_TIME, IN(available_us), 1, 1000 * SCENARIO_HOUR_US, true},
     {"expect", "answers", UNIT_TIME, IN(answers_us), 1, 24 * SCENARIO_HOUR_US, true},
     {"expect", "leader", UNIT_COUNT, IN(last_leader), 1, SCENARIO_NODES_MAX, true},
     {"expect", "median", UNIT_TIME, IN(median_us), 1, SCENARIO_HOUR_US, true},

@@ -25,7 +25,7 @@ enum unit {
     UNIT_HUNDREDTHS, /* `0.99` */
     UNIT_PPM, /* signed */
     UNIT_FLAG,
-    UNIT_REORDER,  /* enum scenario_reorder */
+    UNIT_REORDER,  /* enum scenario_reorder or scenario_switch */
     UNIT_READS,    /* 1: `local` */
     UNIT_FILE,     /* enum scenario_file */
     UNIT_CALL,     /* enum scenario_disk_call */

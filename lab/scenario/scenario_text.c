@@ -123,27 +123,16 @@ static int parse_red(struct parser *p)
     return OK;
 }
 
-/* `4 election-timeouts`, or a duration that is a whole number of them. */
+/* A whole number of election timeouts is kept as such, and any other limit as a time. */
 static int parse_within(struct parser *p, const struct field *gap)
 {
-    static const struct field time = {"expect", "available", UNIT_TIME, 8, 0, 1, UINT64_MAX, false};
     struct reader *r = &p->r;
-    uint64_t us = 0;
-    if (r->at + 1 != r->count || parse_digits(r->words[r->at], &us) == OK) {
-        int err = reader_field(r, gap, p->s);
-        return err != OK || reader_skip(r, "elections") ? err
-                                                        : reader_keyword(r, "election-timeouts");
+    uint64_t count = 0;
+    if (reader_more(r) && parse_digits(r->words[r->at], &count) != OK) {
+        return reader_field(r, field_find(scenario_fields, "expect", bytes_str("available")), p->s);
     }
-    int err = reader_field(r, &time, &us);
-    if (err == OK && (us % p->election_us != 0 || us / p->election_us > gap->max)) {
-        char election[FIELD_TEXT_MAX];
-        field_number_text(UNIT_TIME, p->election_us, election);
-        return reader_bad(r, r->words[r->at - 1],
-                          "a multiple of the election timeout (%s) is expected, up to %u times",
-                          election, (unsigned) gap->max);
-    }
-    p->s->gap_elections = (uint32_t) (us / p->election_us);
-    return err;
+    int err = reader_field(r, gap, p->s);
+    return err != OK || reader_skip(r, "elections") ? err : reader_keyword(r, "election-timeouts");
 }
 
 static int parse_expect(struct parser *p)
@@ -411,6 +400,30 @@ static void put_priorities(struct printer *p, const struct scenario *s)
     }
 }
 
+static void put_expectation(struct printer *p, const struct scenario *s, const char *word,
+                            const char *end)
+{
+    const char *keyword = "within";
+    char text[FIELD_TEXT_MAX];
+    for (uint32_t i = 0; i < ARRAY_SIZE(EXPECTED_NUMBERS); i++) {
+        if (strcmp(word, EXPECTED_NUMBERS[i].word) == 0) {
+            keyword = EXPECTED_NUMBERS[i].keyword;
+        }
+    }
+    field_text(field_find(scenario_fields, "expect", bytes_str(word)), s, text);
+    if (strcmp(word, "available") == 0 && s->gap_elections != 0) {
+        printer_put(p, "expect available within %u election-timeouts%s", s->gap_elections, end);
+    } else if (strcmp(text, "0") != 0) {
+        printer_put(p, "expect %s %s%s%s%s", word, keyword, keyword[0] == '\0' ? "" : " ", text,
+                    end);
+    }
+}
+
+void scenario_print_expectation(const struct scenario *s, const char *word, struct buf *out)
+{
+    put_expectation(&(struct printer){.out = out}, s, word, "");
+}
+
 int scenario_print(const struct scenario *s, struct buf *out)
 {
     struct printer p = {.out = out};
@@ -445,18 +458,9 @@ int scenario_print(const struct scenario *s, struct buf *out)
         scenario_put_requirement(&p, &s->requirements[i]);
         printer_put(&p, "\n");
     }
-    if (s->gap_elections != 0) {
-        printer_put(&p, "expect available within %u election-timeouts\n", s->gap_elections);
-    }
+    put_expectation(&p, s, "available", "\n");
     for (uint32_t i = 0; i < ARRAY_SIZE(EXPECTED_NUMBERS); i++) {
-        const char *word = EXPECTED_NUMBERS[i].word;
-        const char *keyword = EXPECTED_NUMBERS[i].keyword;
-        char text[FIELD_TEXT_MAX];
-        field_text(field_find(scenario_fields, "expect", bytes_str(word)), s, text);
-        if (strcmp(text, "0") != 0) {
-            printer_put(&p, "expect %s %s%s%s\n", word, keyword, keyword[0] == '\0' ? "" : " ",
-                        text);
-        }
+        put_expectation(&p, s, EXPECTED_NUMBERS[i].word, "\n");
     }
     if (s->expect_red) {
         printer_put(&p, "expect red%s%s\n", s->expect_property[0] == '\0' ? "" : " ",

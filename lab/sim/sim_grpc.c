@@ -141,9 +141,8 @@ static void load_failed(struct sim_grpc *g, const struct pipe_call *call, int er
             flood_model_refused(&g->model, call->number);
         }
     } else if (sim->scenario->answers_us != 0) {
-        run_fail(sim->run, call->tag == TAG_LEASE_RENEW ? "A4" : "R11",
-                 "the script expects answers, but a call of %s failed: %s", methods[call->tag].path,
-                 err_name(err));
+        run_miss(sim->run, "answers", call->tag == TAG_LEASE_RENEW ? "A4" : "R11",
+                 "a call of %s failed: %s", methods[call->tag].path, err_name(err));
     }
 }
 
@@ -201,7 +200,7 @@ static void renewed(struct sim_grpc *g, const Api__LeaseKeepAliveResponse *respo
     if (response != NULL && response->ttl > 0) {
         sim_count(g->sim, COUNT_RENEWED);
     } else if (g->sim->scenario->answers_us != 0) {
-        run_fail(g->sim->run, "A4", "a lease has expired although its client renews it");
+        run_miss(g->sim->run, "answers", "A4", "a lease has expired although its client renews it");
     }
 }
 

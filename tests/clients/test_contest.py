@@ -141,3 +141,22 @@ def test_wrong_program_is_a_usage_error():
         expect(sim(*compare, "--real", "-e", "etcd", "--etcd", file), USAGE, err=f"{text}.*--etcd FILE")
     expect(sim(*compare, "-e", "raft,etcd"), USAGE, err="only in synod-sim compare --real")
     expect(sim(*compare, "--real", "--etcd", alias), USAGE, err="needs etcd among the engines")
+
+
+@outside_ci
+@pytest.mark.parametrize("engine", ["paxos", "multipaxos", "raft", "etcd"])
+@pytest.mark.parametrize(
+    "lines",
+    ["nodes 3\nclients 2 think 2s\nat 3s crash 1 2 for 5s", "nodes 5\nat 3s isolate all for 5s"],
+    ids=["idle-clients", "default-clients"],
+)
+def test_lost_majority_is_downtime_on_real_processes(engine, lines):
+    """A slow machine can only add downtime, so only the lower bound is asserted."""
+    file = write("outage.fault", f"scenario 2\nlength 11s\n{lines}\nrequire faults\n")
+    flags = ["--etcd", etcd_program("etcd")] if engine == "etcd" else []
+    result = sim("compare", "--real", "-e", engine, *flags, "--trials", 1, "-o", path("outage"), file)
+    expect(result, GREEN, "probes ran beside the clients")
+    cell = json.loads(Path(path("outage.json")).read_text())["scripts"][0]["engines"][0]
+    assert cell["measures"]["down_us"]["min"] >= 4.5e6
+    assert cell["measures"]["bytes_per_op"]["min"] > 0
+    assert cell["down_estimated"] == 0

@@ -245,7 +245,7 @@ TEST(test_links_expectations_fail_only_if_they_are_missed)
         run_raft(cases[i].met, &r);
         assert_string_equal(r.text, "");
         run_raft(cases[i].missed, &r);
-        assert_non_null(strstr(r.text, "the script"));
+        assert_non_null(strstr(r.text, "missed `expect"));
     }
 }
 
@@ -259,7 +259,7 @@ TEST(test_links_leaderless_renewals_bind_only_basic_paxos)
                    &s);
         s.engine = engine_at(i);
         sim_execute(&s, NULL, &r);
-        assert_int_equal(strstr(r.text, "within 100 us") != NULL, !engine_has_leader(s.engine));
+        assert_int_equal(strstr(r.text, "within 100us") != NULL, !engine_has_leader(s.engine));
         scenario_release(&s);
     }
 }

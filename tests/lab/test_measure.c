@@ -423,7 +423,7 @@ TEST(test_measure_slow_period_ends_when_most_writes_are_fast)
         bool slow = ms <= 6000 ? ms != 4000 : ms % 300 == 0;
         put(&r, 1, ms, ms + (slow ? 31 : 30), CALL_ANSWERED);
     }
-    assert_near(measure(&r)->values[MEASURE_SLOW], 3000.0 * MS);
+    assert_near(measure(&r)->values[MEASURE_SLOW], 3031.0 * MS);
 }
 
 TEST(test_measure_run_without_writes_is_judged_by_its_reads)

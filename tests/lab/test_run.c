@@ -126,7 +126,8 @@ static void count(struct world *w, uint64_t counts[RUN_COUNTS])
 static void begin(struct fake_world *f, uint32_t kind, const char *lines)
 {
     static const struct world_ops ops = {now,  wake,  call, cancel, ask,   NULL, NULL,     NULL,
-                                         NULL, start, stop, NULL,   fault, mend, set_link, count};
+                                         NULL, start, stop, NULL,   fault, mend, set_link, count,
+                                         NULL};
     char text[512];
     (void) snprintf(text, sizeof text,
                     "scenario 2\nengine raft\nnodes 3\nlength 10s\n"
@@ -310,6 +311,39 @@ TEST(test_run_revision_without_a_write_is_red_if_answers_are_expected)
     end(&f);
 }
 
+TEST(test_run_violation_outranks_a_missed_expectation)
+{
+    /* The write that timed out may explain one more revision, but not two. This world keeps no
+     * values, so with the right revision, its last read is what is wrong. */
+    for (int64_t more = 1; more <= 2; more++) {
+        struct fake_world f = {.revision = 1, .script = {OK, SILENCE}};
+        begin(&f, SCENARIO_OP_PUT, "expect answers from 1s\n");
+        run_calls(&f, 10);
+        assert_false(f.result.red);
+        f.revision += more;
+        run_calls(&f, UINT32_MAX);
+        assert_string_equal(f.result.property, more == 2 ? "K2" : "K1");
+        assert_false(f.result.only_missed);
+        assert_non_null(strstr(f.result.missed, "`expect answers from 1s`"));
+        end(&f);
+    }
+}
+
+TEST(test_run_without_progress_still_has_its_history_checked)
+{
+    for (uint32_t puts = 0; puts <= 1; puts++) {
+        struct fake_world f = {0};
+        begin(&f, SCENARIO_OP_GET, "");
+        f.scenario.mix[SCENARIO_OP_PUT] = puts; /* No get finds what was put. */
+        run_calls(&f, 50);
+        run_fail(f.run, "R11", "nothing moves");
+        end(&f);
+        assert_true(f.result.red);
+        assert_string_equal(f.result.property, puts == 1 ? "K1" : "R11");
+        assert_int_equal(f.result.only_stuck, puts == 0);
+    }
+}
+
 #define TOLD(how, n, name, at)                                                                     \
     {                                                                                              \
         .err = (how), .configuration = {.number = (n), .engine = ENGINE_##name, .index = (at) }    \
@@ -370,7 +404,7 @@ TEST(test_run_end_waits_for_what_is_due_about_members)
     } cases[] = {
         {{3, SUFFRAGE_LEARNER, false}, "expect voters 2\n", NULL},
         {{3, SUFFRAGE_LEARNER, false}, "expect voters 3\n",
-         "the script expects a different number of voters"},
+         "missed `expect voters 3`: the cluster has 2 voters"},
         {{3, SUFFRAGE_STANDBY, false}, "", "an observer is still waiting to be promoted"},
         {{0}, "", "a removed node is still running"},
     };

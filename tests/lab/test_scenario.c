@@ -167,6 +167,9 @@ static void any_scenario(struct rng *rng, struct scenario *s)
             field_set_number((uint8_t *) s + f->offset, f->size, 0);
         }
     }
+    if (s->gap_elections != 0) { /* `expect available` has one limit, in either unit. */
+        s->available_us = 0;
+    }
     if (s->expect_red && rng_chance(rng, 1, 2)) {
         (void) snprintf(s->expect_property, sizeof s->expect_property, "%c%u",
                         (char) rng_between(rng, 'A', 'Z'), (unsigned) rng_below(rng, 1000000));

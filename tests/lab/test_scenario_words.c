@@ -78,7 +78,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "election-timeouts, or two as in A..B or A+-B, is expected"},
         {"scenario 2\nclients 3 speed 4",
          "line 2: `speed`: not expected here; one of keys, zipf, preload, think, rate, value, "
-         "timeout, retry, reads, streams, holders, users"},
+         "timeout, retry, reads, streams, holders, users, sticky, probes"},
         {"scenario 2\nclients 3 value 1kg",
          "line 2: `1kg`: a size such as 65536, 64KiB or 1MiB, or two as in A..B or A+-B, "
          "is expected; the units are B, KiB, MiB, GiB, TiB, KB, MB, GB and TB"},
@@ -124,9 +124,6 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nat 1s link 1->2 rate 0",
          "line 2: link rate: 0 is outside of 1 to 18446744073709551615"},
         {"scenario 2\nat 1s pause 1", "line 2: say how long the fault lasts, as in `for 2s`"},
-        {"scenario 2\nexpect available within 700ms",
-         "line 2: `700ms`: a multiple of the election timeout (500ms) is expected, up to 1000 "
-         "times"},
         {"scenario 2\nat 1s pause 1 until 3s",
          "line 2: `until`: a duration such as 250us, 50ms, 1.5s, 0 or 2 election-timeouts "
          "is expected"},
@@ -355,6 +352,9 @@ TEST(test_scenario_short_forms_are_the_long_ones)
         {"clients 8 value 16..4KiB", " value 16..4KiB timeout"},
         {"expect gap 4", "expect available within 4 election-timeouts\n"},
         {"expect available within 4 elections", "expect available within 4 election-timeouts\n"},
+        {"expect available within 700ms", "expect available within 700ms\n"},
+        {"expect available within 1.5 election-timeouts", "expect available within 750ms\n"},
+        {"clients 1024 probes off sticky on", " sticky on probes off\n"},
         {"expect red", "\nexpect red\n"},
         {"expect red K1", "\nexpect red K1\n"},
     };

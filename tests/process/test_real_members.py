@@ -21,8 +21,8 @@ def run_real(script, counts, *flags):
             result = sim("run", "--real", *flags, "--engine", engine, "--scenario", write(f"{script}.fault", lines))
             if "power-loss faults need" in result.stderr:
                 raise Skip(result.stderr.strip())
-            unfinished = result.returncode == GREEN or "the script expects a different number of voters" in result.stdout
-            if re.search(wanted, result.stdout) or not unfinished:
+            unfinished = result.returncode == GREEN or "missed `expect voters" in result.stdout
+            if (result.returncode == GREEN and re.search(wanted, result.stdout)) or not unfinished:
                 break
         expect(result, GREEN, wanted)
 

@@ -182,6 +182,7 @@ void etcd_drop_expectations(struct scenario *s)
     s->mode = SCENARIO_SAFETY;
     s->hub = 0;
     s->gap_elections = 0;
+    s->available_us = 0;
     s->writes_min = 0;
     s->leaders_max = 0;
     s->settled_us = 0;

@@ -53,16 +53,63 @@ void run_fail(struct run *r, const char *property, const char *format, ...)
 {
     struct run_result *result = r->result;
     va_list args;
-    if (result->red) {
+    if (run_is_violated(result)) {
         return;
     }
     result->red = true;
+    result->only_missed = false;
     result->unmet[0] = '\0';
     result->at_us = run_now(r);
     (void) snprintf(result->property, sizeof result->property, "%s", property);
     va_start(args, format);
     (void) vsnprintf(result->text, sizeof result->text, format, args); /* a longer line is cut */
     va_end(args);
+}
+
+/* These three lines name an outcome. All others are bounds on time or traffic. */
+static bool is_bound(const char *word)
+{
+    return strcmp(word, "leader") != 0 && strcmp(word, "leaders") != 0 &&
+           strcmp(word, "voters") != 0;
+}
+
+void run_miss(struct run *r, const char *word, const char *property, const char *format, ...)
+{
+    struct run_result *result = r->result;
+    size_t used = strlen(result->missed);
+    char start[FIELD_TEXT_MAX];
+    (void) snprintf(start, sizeof start, "`expect %s ", word);
+    if (result->red || strstr(result->missed, start) != NULL ||
+        (r->hooks->unbounded && is_bound(word))) {
+        return;
+    }
+    if (used == 0) {
+        result->at_us = run_now(r);
+        (void) snprintf(result->property, sizeof result->property, "%s", property);
+    }
+    char why[sizeof result->missed];
+    va_list args;
+    va_start(args, format);
+    (void) vsnprintf(why, sizeof why, format, args);
+    va_end(args);
+    struct buf line;
+    buf_init(&line, 2 * sizeof why);
+    scenario_print_expectation(r->scenario, word, &line);
+    ERR_IGNORE(buf_printf(&line, "`: %s", why)); /* It fits. */
+    (void) snprintf(result->missed + used, sizeof result->missed - used, "%s`%.*s",
+                    used == 0 ? "" : "; ", (int) line.size, (const char *) line.data);
+    buf_release(&line);
+}
+
+struct run_time run_time(uint64_t us)
+{
+    struct run_time time;
+    uint64_t unit_us = 1;
+    while (us / unit_us >= 1000) {
+        unit_us *= 10;
+    }
+    field_number_text(UNIT_TIME, (us + unit_us - 1) / unit_us * unit_us, time.text);
+    return time;
 }
 
 void run_count_world(struct run *r, uint64_t counts[RUN_COUNTS])

@@ -5,7 +5,7 @@
  *
  *     run*.c       the phases and the faults, which loop over the workloads
  *     workloads/   each kind of client, with a private struct (workload.h)
- *     core/        what the workloads report to (values, ledger, outages), and then this context
+ *     core/        what the workloads report to (values, ledger, outages, availability)
  */
 #ifndef SYNOD_LAB_RUN_CORE_RUN_CONTEXT_H
 #define SYNOD_LAB_RUN_CORE_RUN_CONTEXT_H
@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "lab/run/run.h"
+#include "lab/scenario/scenario_field.h"
 #include "lab/scenario/trigger.h"
 
 enum run_phase {
@@ -76,6 +77,11 @@ struct run {
     struct run_values *values;
     struct run_ledger *ledger;
     struct run_outages *outages;
+    struct availability *availability;
+};
+
+struct run_time {
+    char text[FIELD_TEXT_MAX];
 };
 
 /* run_context.c */
@@ -86,6 +92,8 @@ void run_progress(struct run *r);
 /* Returns `count` times the longest timeout of an election, in microseconds. */
 uint64_t run_elections(const struct run *r, uint64_t count);
 uint64_t run_strict_timeout_us(const struct run *r); /* the timeout of calls in PHASE_STRICT */
+/* Returns a time as a script would write it, rounded up to three digits. */
+struct run_time run_time(uint64_t us);
 void run_count_world(struct run *r, uint64_t counts[RUN_COUNTS]); /* all counts so far */
 static inline void run_count(struct run *r, enum run_counter count)
 {

@@ -161,8 +161,5 @@ const char *run_members_owed(const struct run *r)
     if (running[SUFFRAGE_STAGING] > 0 || running[SUFFRAGE_STANDBY] > voters % 2) {
         return "an observer is still waiting to be promoted";
     }
-    uint32_t expected = r->scenario->voters;
-    return expected != 0 && (voters != expected || running[SUFFRAGE_VOTER] != expected)
-               ? "the script expects a different number of voters"
-               : NULL;
+    return NULL;
 }

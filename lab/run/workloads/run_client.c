@@ -14,7 +14,7 @@
 
 #include "base/assert.h"
 #include "kv/state/session/session.h"
-#include "lab/run/call_log.h"
+#include "lab/run/core/availability.h"
 #include "lab/run/workloads/client_internal.h"
 #include "lab/run/zipf.h"
 #include "lab/scenario/site.h"
@@ -143,7 +143,7 @@ static uint8_t choose_kind(struct run *r, struct run_client *c)
 static bool may_be_forgotten(const struct run *r, uint64_t sequence)
 {
     return sequence == 1 &&
-           r->scenario->options[OPTION_SESSIONS] < UINT64_C(2) * SCENARIO_CLIENTS_MAX;
+           r->scenario->options[OPTION_SESSIONS] < scenario_ample_sessions(r->scenario);
 }
 
 /* K2: whoever asks again for what was done, though more was done since, gets the first answer. */
@@ -207,11 +207,33 @@ static bool at_sites(const struct run *r)
     return r->scenario->sites.count > 0 && r->phase == PHASE_FAULTS;
 }
 
+static bool sticks(const struct run *r)
+{
+    return r->scenario->sticky == SWITCH_ON && r->phase == PHASE_FAULTS;
+}
+
+/* Sticky clients begin spread evenly, and leave a node that has failed them for any other. */
+static uint32_t sticky_node(const struct run *r, struct run_client *c)
+{
+    if (c->node == 0) {
+        return (uint32_t) ((c->id + r->scenario->seed) % scenario_founders(r->scenario)) + 1;
+    }
+    uint32_t node = c->node;
+    for (uint32_t i = 0; i < ATTEMPTS_MAX && c->failures > 0 && node == c->node; i++) {
+        node = run_any_node(r, &c->rng);
+    }
+    c->failures = 0;
+    return node;
+}
+
 /* Local reads stay with one node. A client at a site has chosen its node before it travelled. */
 static uint32_t choose_node(struct run *r, struct run_client *c)
 {
     if (at_sites(r)) {
         return c->node;
+    }
+    if (sticks(r)) {
+        return sticky_node(r, c);
     }
     bool stays = c->op.kind == SCENARIO_OP_LOCAL && r->phase != PHASE_STRICT;
     return stays ? c->id % r->scenario->nodes + 1 : run_any_node(r, &c->rng);
@@ -221,7 +243,7 @@ static uint32_t choose_node(struct run *r, struct run_client *c)
 
 static bool is_logged(const struct run *r, const struct run_client *c)
 {
-    return r->hooks->calls != NULL && !c->op.final && c->op.sequence == 0 && c->preloads == 0;
+    return r->hooks->calls != NULL && !c->op.final && c->preloads == 0;
 }
 
 static void log_start(struct run *r, const struct run_client *c)
@@ -237,11 +259,13 @@ static void log_start(struct run *r, const struct run_client *c)
                                                         .client = c->id,
                                                         .node = (uint8_t) c->node,
                                                         .kind = c->op.kind,
+                                                        .repeated = c->op.sequence != 0,
                                                         .writes = run_op_writes(&c->op)});
 }
 
 static void log_end(struct run *r, const struct run_client *c, enum call_outcome outcome)
 {
+    availability_call_ends(r->availability, c->id, c->node, outcome);
     if (is_logged(r, c)) {
         struct logged_call *call = call_log_newest(r->hooks->calls, c->id);
         call->end_us = run_now(r);
@@ -258,7 +282,7 @@ static void call(struct run *r, struct run_client *c)
     bool ending = r->phase == PHASE_STRICT || r->stopping;
     struct run_call call = {.client = c->id,
                             .node = choose_node(r, c),
-                            .bound = local || ending || at_sites(r),
+                            .bound = local || ending || at_sites(r) || sticks(r),
                             .writes = run_op_writes(&c->op),
                             .again = run_op_writes(&c->op) && c->op.attempts > 1,
                             .local = local,
@@ -285,6 +309,11 @@ static void call(struct run *r, struct run_client *c)
     sleep_us(r, c,
              c->abandoned ? rng_between(&c->rng, 0, call.timeout_us / 4)
                           : call.timeout_us + PATIENCE_US);
+    if (!local && c->preloads == 0) {
+        bool shows_service = call_shows_service(r->scenario, c->op.kind, c->op.sequence != 0);
+        availability_call(r->availability, c->id,
+                          (struct awaited_call){call.node, call.writes, shows_service, run_now(r)});
+    }
     run_count(r, COUNT_CALLS);
     call.tag = run_op_encode(r, c, local);
     call.request = buf_bytes(&r->request);
@@ -296,7 +325,12 @@ static void call(struct run *r, struct run_client *c)
 static void travel(struct run *r, struct run_client *c)
 {
     const struct scenario_sites *sites = &r->scenario->sites;
-    c->node = run_nearest_node(r, c->id, c->failures);
+    uint32_t nearest = run_nearest_node(r, c->id, c->failures);
+    if (!sticks(r) || c->node == 0) {
+        c->node = nearest;
+    } else if (c->failures > 0) {
+        c->node = nearest != c->node ? nearest : run_nearest_node(r, c->id, c->failures + 1);
+    }
     uint64_t trip_us = sites_round_trip_us(sites, sites_of_client(sites, c->id), c->node);
     if (trip_us == 0) {
         call(r, c);
@@ -438,7 +472,8 @@ static void over_well(struct run *r, struct run_client *c)
 /* The call ended without an answer. */
 static void over_badly(struct run *r, struct run_client *c, int err, const char *text)
 {
-    (void) snprintf(c->last, sizeof c->last, "%s %s", err_name(err), text == NULL ? "" : text);
+    (void) snprintf(c->last, sizeof c->last, "%s%s%s", err_name(err),
+                    text == NULL || text[0] == '\0' ? "" : " ", text == NULL ? "" : text);
     if (!legal(r, c, err)) {
         run_fail(r, "", "client %u was answered by node %u: %s; that is not a valid answer to this "
                         "call",
@@ -453,10 +488,8 @@ static void over_badly(struct run *r, struct run_client *c, int err, const char 
     }
     if (r->scenario->answers_us != 0 &&
         r->phase != PHASE_GRACE) { /* at its end the run itself gives up the open calls */
-        run_fail(r, "R11",
-                 "the script expects answers, but a call of client %u to node %u failed: %s", c->id,
-                 c->node, c->last);
-        return;
+        run_miss(r, "answers", "R11", "a call of client %u to node %u failed at %s: %s", c->id,
+                 c->node, run_time(run_now(r)).text, c->last);
     }
     c->failures += c->abandoned ? 0 : 1;
     c->answered += err == ERR_FORMAT_OLD; /* a client may do nothing but delete */
@@ -501,7 +534,7 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
     struct run *r = w->run;
     struct run_client *c = &((struct key_clients *) w)->at[index];
     ASSERT(c->state == CLIENT_WAITS);
-    c->node = answer->node;
+    c->node = answer->node != 0 ? answer->node : c->node;
     if (answer->err == ERR_COMPACTED && c->op.kind == SCENARIO_OP_COMPACT) {
         log_end(r, c, CALL_ANSWERED);
         over_well(r, c); /* somebody else did, that far or further */
@@ -629,16 +662,20 @@ static void phase_begins(struct workload *w)
     }
 }
 
-/* If every write was answered, each revision but the first belongs to one of them. That shows a
- * lost or doubled write even if nobody read its key before the next one. Leases, users and floods
- * make revisions that nobody counts. */
+/* Each revision but the first belongs to a write that was answered, or whose outcome is unknown.
+ * That shows a lost or doubled write even if nobody read its key before the next one. Leases, users
+ * and floods make revisions that nobody counts. */
 static void check_revisions(struct run *r, const struct key_clients *all)
 {
+    int64_t made = r->values->revision_floor - 1;
+    int64_t unknown = (int64_t) r->result->counts[COUNT_UNKNOWN];
     if (r->scenario->answers_us != 0 && r->scenario->holders + r->scenario->users == 0 &&
         r->scenario->options[OPTION_FLOOD] == 0 && all->revisions > 0 &&
-        r->values->revision_floor != all->revisions + 1) {
-        run_fail(r, "K2", "%" PRId64 " writes made %" PRId64 " revisions", all->revisions,
-                 r->values->revision_floor - 1);
+        (made < all->revisions || made > all->revisions + unknown)) {
+        run_fail(r, "K2",
+                 "%" PRId64 " writes made %" PRId64 " revisions; %" PRId64
+                 " more had an unknown outcome",
+                 all->revisions, made, unknown);
     }
 }
 

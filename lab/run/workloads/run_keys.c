@@ -10,7 +10,7 @@
 void run_keys_init(struct run_keys *k, const struct scenario *s)
 {
     bool many = s->keys > SCENARIO_FEW_KEYS;
-    size_t known = many ? s->keys : SCENARIO_CLIENTS_MAX * SCENARIO_FEW_KEYS;
+    size_t known = many ? s->keys : u64_max(s->clients, 1) * SCENARIO_FEW_KEYS;
     *k = (struct run_keys) {.many = many,
                             .known = xcalloc(known, sizeof *k->known),
                             .unclaimed = s->preload_us != 0 ? s->keys : 0,

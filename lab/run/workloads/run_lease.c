@@ -250,10 +250,9 @@ static void judge_renewal(struct run *r, const struct run_holder *h, int err)
     uint64_t limit_us = leaderless ? s->leaderless_us : s->renewal_us;
     if (limit_us != 0 && h->caller.tag == TAG_LEASE_RENEW && h->sent_us >= s->answers_us &&
         (took_us > limit_us || run_unavailable(err))) {
-        run_fail(r, "R11",
-                 "a renewal of lease %" PRId64 " ended with %s after %" PRIu64 " us, but the "
-                 "script expects an answer within %" PRIu64 " us",
-                 h->lease.id, err_name(err), took_us, limit_us);
+        run_miss(r, leaderless ? "leaderless-renewals" : "renewals", "R11",
+                 "a renewal of lease %" PRId64 " ended with %s after %s", h->lease.id,
+                 err_name(err), run_time(took_us).text);
     }
 }
 

@@ -193,7 +193,7 @@ static void choose(struct run *r, struct run_user *u)
     u->call.sequence = 1;
     u->call.session = 0;
     /* So many sessions would push those of other clients out of a small table. */
-    bool room = r->scenario->options[OPTION_SESSIONS] > 2 * SCENARIO_CLIENTS_MAX;
+    bool room = r->scenario->options[OPTION_SESSIONS] > scenario_ample_sessions(r->scenario);
     if (u->call.writes && !renews && room && rng_chance(&u->rng, 1, 8)) {
         u->call.session = SESSION_CLIENT_BIT | r->result->counts[COUNT_CALLS] << 16;
     }

@@ -1,0 +1,85 @@
+/*
+ * probed_run.c - see probed_run.h.
+ */
+#include "lab/compare/probed_run.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "lab/run/downtime.h"
+#include "lab/sim/sim.h"
+
+struct scenario probed_scenario(const struct scenario *s)
+{
+    struct scenario probed = *s;
+    if (s->probes == SWITCH_UNSAID && s->steps_count > 0 && !s->expect_red) {
+        probed.probes = SWITCH_ON;
+    }
+    return probed;
+}
+
+/* Returns how bad a verdict is, where 0 is green or void. */
+static int gravity(const struct run_result *r)
+{
+    return !r->red ? 0 : r->only_missed ? 1 : r->only_stuck ? 2 : 3;
+}
+
+/* Probes can change which steps act, and whether the script's requirements are met. */
+static bool had_same_faults(const struct run_result *first, const struct run_result *second)
+{
+    return strcmp(second->skipped, first->skipped) == 0 && (first->red || !run_is_void(second));
+}
+
+static void combine(struct record *first, struct record *second, struct measured *m)
+{
+    static const enum measure taken[] = {MEASURE_DOWN, MEASURE_WINDOWS, MEASURE_DETECT,
+                                         MEASURE_ELECT, MEASURE_FIRST_COMMIT};
+    if (gravity(&second->result) > gravity(&first->result)) {
+        first->result = second->result;
+        (void) snprintf(first->result.text, sizeof first->result.text,
+                        "with `probes on` in the line `clients`: %.720s", second->result.text);
+        second->result = first->result;
+        measure_record(second, m);
+        return;
+    }
+    first->result.counts[COUNT_UNDECIDED] |= second->result.counts[COUNT_UNDECIDED];
+    measure_record(first, m);
+    if (had_same_faults(&first->result, &second->result)) {
+        struct measured *probed = xmalloc(sizeof *probed);
+        measure_record(second, probed);
+        for (size_t i = 0; i < ARRAY_SIZE(taken); i++) {
+            m->values[taken[i]] = probed->values[taken[i]];
+        }
+        m->estimated = false;
+        free(probed);
+    }
+}
+
+void probed_measure(struct record *first, struct measured *ret_measured)
+{
+    const struct scenario probed = probed_scenario(first->scenario);
+    if (probed.probes == first->scenario->probes ||
+        (run_is_violated(&first->result) && !first->result.only_stuck)) {
+        measure_record(first, ret_measured);
+    } else if (downtime_measure(first).longest_gap_us <= probed.options[OPTION_HEARTBEAT] / 2) {
+        measure_record(first, ret_measured);
+        ret_measured->estimated = false; /* The clients leave no gap for a probe. */
+    } else {
+        struct record second;
+        record_init(&second, &probed, false);
+        struct run_hooks hooks = record_hooks(&second);
+        hooks.unbounded = true;
+        sim_execute(&probed, &hooks, &second.result);
+        combine(first, &second, ret_measured);
+        record_release(&second);
+    }
+    /* Writes are not fast during an outage, even if no client tries one. */
+    double *values = ret_measured->values;
+    if (!ret_measured->estimated && values[MEASURE_DOWN] > 0 &&
+        values[MEASURE_FIRST_COMMIT] > (double) probed.options[OPTION_HEARTBEAT]) {
+        values[MEASURE_SLOW] = fmax(values[MEASURE_SLOW], values[MEASURE_FIRST_COMMIT]);
+    }
+}

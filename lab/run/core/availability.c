@@ -1,0 +1,226 @@
+/*
+ * availability.c - see availability.h.
+ */
+#include "lab/run/core/availability.h"
+
+#include <stdio.h>
+
+#include "lab/run/core/run_outage.h"
+#include "lab/scenario/site.h"
+
+enum { TOTAL_LOSS = 10000 };
+
+/* ---- Who can reach a majority ---- */
+
+/* A node that the script delays by this much might as well be cut off. */
+static uint64_t delay_limit_us(const struct scenario *s)
+{
+    return scenario_available_us(s) != 0 ? scenario_available_us(s) : s->timeout_us;
+}
+
+void availability_fault(struct availability *a, uint32_t node, const struct scenario_step *step)
+{
+    const struct scenario *s = a->run->scenario;
+    uint64_t delay_us =
+        (uint64_t) step->amount * (step->kind == STEP_DISK_SLOW ? s->log_disk.max : 1);
+    uint64_t until_us = step->for_us == 0 ? UINT64_MAX : run_now(a->run) + step->for_us;
+    until_us = delay_us >= delay_limit_us(s) ? until_us : 0;
+    if (step->kind == STEP_SLOW) {
+        a->slow_until_us[node] = until_us;
+    } else if (step->kind == STEP_DISK_DELAY || step->kind == STEP_DISK_SLOW) {
+        a->slow_disk_until_us[node] = until_us;
+    }
+}
+
+static bool works(const struct availability *a, uint32_t node, uint64_t now)
+{
+    const struct run *r = a->run;
+    return r->nodes[node].up && run_is_member(r, node) &&
+           r->outages->stall.frozen_until_us[node] <= now && a->slow_until_us[node] <= now &&
+           a->slow_disk_until_us[node] <= now;
+}
+
+void availability_link_changes(struct availability *a, uint32_t from, uint32_t to)
+{
+    uint64_t delay_us = a->run->links[from][to].delay.max;
+    uint64_t until_us = run_now(a->run) + delay_us;
+    if (until_us > a->backlogs[from][to].until_us) {
+        a->backlogs[from][to] = (struct link_backlog) {delay_us, until_us};
+    }
+}
+
+/* Returns how long a message may take, or the limit if none arrives. */
+static uint64_t one_way_us(const struct availability *a, uint32_t from, uint32_t to, uint64_t now)
+{
+    const struct scenario *s = a->run->scenario;
+    const struct link_state *link = &a->run->links[from][to];
+    const struct link_backlog *backlog = &a->backlogs[from][to];
+    if (link->cut || link->loss_permyriad == TOTAL_LOSS || link->clog_until_us > now) {
+        return delay_limit_us(s);
+    }
+    return u64_max(link->delay.max, backlog->until_us > now ? backlog->delay_us : 0) +
+           sites_delay_us(&s->sites, from, to);
+}
+
+static bool exchange(const struct availability *a, uint32_t node, uint32_t peer, uint64_t now)
+{
+    return one_way_us(a, node, peer, now) + one_way_us(a, peer, node, now) <
+           delay_limit_us(a->run->scenario);
+}
+
+static uint32_t connected_nodes(const struct availability *a, uint64_t now)
+{
+    const struct run *r = a->run;
+    uint32_t voters = 0;
+    uint32_t working = 0;
+    uint32_t connected = 0;
+    for (uint32_t node = 1; node <= r->scenario->nodes; node++) {
+        voters |= run_votes(run_member(r, node)) ? 1U << node : 0;
+        working |= works(a, node, now) ? 1U << node : 0;
+    }
+    for (uint32_t node = 1; node <= r->scenario->nodes; node++) {
+        int reached = 0;
+        for (uint32_t peer = 1; peer <= r->scenario->nodes; peer++) {
+            reached += (voters & working & 1U << peer) != 0 &&
+                       (peer == node || exchange(a, node, peer, now));
+        }
+        connected |= reached > __builtin_popcount(voters) / 2 ? 1U << node : 0;
+    }
+    return connected & working;
+}
+
+static bool is_connected(const struct availability *a, uint32_t node)
+{
+    return (a->connected & 1U << node) != 0;
+}
+
+/* ---- Where the clients wait ---- */
+
+/* Returns the node at which the client waits for a quorum, or 0. */
+static uint32_t waits_at(const struct availability *a, uint32_t client)
+{
+    struct world *w = a->run->world;
+    bool may_move = a->calls[client].node != 0 && w->ops->waits_at != NULL;
+    uint32_t node = may_move ? w->ops->waits_at(w, client) : 0;
+    return node != 0 ? node : a->calls[client].node;
+}
+
+static void count_wait(struct availability *a, uint32_t client, uint32_t node)
+{
+    if (node != 0 && !is_connected(a, node)) {
+        a->stranded_us += run_now(a->run) - u64_max(a->calls[client].sent_us, a->changed_us);
+    }
+}
+
+/* Closes a stretch of time in which the same nodes were connected. */
+static void end_stretch(struct availability *a)
+{
+    struct run *r = a->run;
+    uint64_t lasted_us = run_now(r) - a->changed_us;
+    for (uint32_t client = 0; client < r->scenario->clients; client++) {
+        count_wait(a, client, waits_at(a, client));
+    }
+    if (a->connected != 0 && lasted_us >= r->scenario->options[OPTION_ELECTION] &&
+        2 * a->stranded_us > lasted_us * r->scenario->clients) {
+        r->result->stranded = true;
+    }
+    a->stranded_us = 0;
+    a->changed_us = run_now(r);
+}
+
+void availability_update(struct availability *a)
+{
+    uint32_t connected = connected_nodes(a, run_now(a->run));
+    if (connected != a->connected) {
+        end_stretch(a);
+        a->connected = connected;
+        a->failed &= connected;
+        a->doubted &= connected;
+    }
+}
+
+/* ---- Gaps ---- */
+
+static void end_gap(struct availability *a)
+{
+    uint64_t now = u64_min(run_now(a->run), a->run->length_us);
+    uint64_t from_us = a->served_us != 0 ? a->served_us : scenario_start_us(a->run->scenario);
+    if (now > from_us + a->longest_us) {
+        a->longest_us = now - from_us;
+        a->longest_from_us = from_us;
+    }
+    a->served_us = now;
+}
+
+void availability_call(struct availability *a, uint32_t client, struct awaited_call call)
+{
+    a->calls[client] = call;
+}
+
+void availability_call_ends(struct availability *a, uint32_t client, uint32_t node,
+                            enum call_outcome outcome)
+{
+    const struct awaited_call call = a->calls[client];
+    if (call.node == 0 || a->run->phase != PHASE_FAULTS) {
+        return;
+    }
+    count_wait(a, client, node);
+    a->calls[client].node = 0;
+    if (outcome == CALL_REFUSED || outcome == CALL_TIMED_OUT) {
+        availability_update(a);
+        bool in_failover = call.sent_us <= a->changed_us + scenario_available_us(a->run->scenario);
+        *(in_failover ? &a->doubted : &a->failed) |= a->connected & 1U << node;
+    } else if (outcome != CALL_ABANDONED && call.writes) {
+        end_gap(a);
+        a->failed = 0;
+        a->doubted = 0;
+        if (call.shows_service && a->on_write != NULL) {
+            a->on_write(a->ctx, node, call.sent_us);
+        }
+    }
+}
+
+bool availability_is_owed(struct availability *a)
+{
+    const struct scenario *s = a->run->scenario;
+    uint64_t now = run_now(a->run);
+    availability_update(a);
+    for (uint32_t client = 0; client < s->clients; client++) {
+        const struct awaited_call *call = &a->calls[client];
+        if (is_connected(a, waits_at(a, client)) &&
+            (call->writes || now - call->sent_us >= scenario_available_us(s) / 4)) {
+            return true;
+        }
+    }
+    return a->failed != 0;
+}
+
+void availability_probe_answered(struct availability *a, uint32_t node)
+{
+    a->doubted &= ~(1U << node);
+    if (!availability_is_owed(a) && a->doubted == 0) {
+        end_gap(a);
+    }
+}
+
+void availability_conclude(struct availability *a)
+{
+    struct run *r = a->run;
+    const struct scenario *s = r->scenario;
+    end_stretch(a);
+    if (a->served_us == 0) {
+        a->longest_us = r->length_us;
+    }
+    end_gap(a);
+    if (scenario_available_us(s) == 0 || a->longest_us <= scenario_available_us(s)) {
+        return;
+    }
+    struct run_time gap = run_time(a->longest_us);
+    if (s->gap_elections != 0) {
+        uint64_t tenths = (10 * a->longest_us - 1) / s->options[OPTION_ELECTION] + 1;
+        (void) snprintf(gap.text, sizeof gap.text, "%.6g election-timeouts", (double) tenths / 10);
+    }
+    run_miss(r, "available", "R11", "no write was answered for %s, from %s on%s", gap.text,
+             run_time(a->longest_from_us).text,
+             a->on_write != NULL ? "" : " (without `probes on`, idle clients count as an outage)");
+}

@@ -1,0 +1,309 @@
+/*
+ * test_calibration.c - plain scripts whose answer is known, drawn from a seed, and what the harness
+ * says about them. A failure prints its script.
+ */
+#include <inttypes.h>
+#include <math.h>
+
+#include "base/mem.h"
+#include "base/rng.h"
+#include "lab/compare/compare.h"
+#include "lab/support/entries.h"
+#include "tests/support/test.h"
+
+enum { SCRIPTS = 16, TEXT_MAX = 1024 };
+
+static const char *const ENGINES[] = {"paxos", "multipaxos", "raft"};
+
+/* The first three are the default, which is what most users run. */
+static const char *const CLIENTS[] = {
+    "",
+    "",
+    "",
+    "clients 1",
+    "clients 2 think 3s..6s",
+    "clients 3 timeout 10s\nmix put 1",
+    "clients 4 timeout 200ms retry 0%",
+    "clients 4 retry 100%\nmix get 1",
+    "clients 8 sticky on",
+    "clients 4 streams 2 holders 2",
+    "clients 4\noption grpc on",
+    "clients 100 keys 1000 rate 40",
+};
+
+static char script[TEXT_MAX];
+static struct measured m;
+static struct rng rng;
+
+#define ANY(texts) (texts)[rng_below(&rng, ARRAY_SIZE(texts))]
+
+static unsigned between(unsigned least, unsigned most)
+{
+    return (unsigned) rng_between(&rng, least, most);
+}
+
+static int seed_rng(void **state)
+{
+    (void) state;
+    rng_init(&rng, 1 + seed_offset());
+    return 0;
+}
+
+TEST_FIXTURE(seed_rng, NULL)
+
+static __attribute__((format(printf, 3, 4))) void play(const char *engine, unsigned nodes,
+                                                       const char *format, ...)
+{
+    int used = snprintf(script, TEXT_MAX, "scenario 2\nengine %s\nnodes %u\nseed %u\n", engine,
+                        nodes, between(1, 1000000));
+    va_list args;
+    va_start(args, format);
+    (void) vsnprintf(script + used, (size_t) (TEXT_MAX - used), format, args);
+    va_end(args);
+    struct scenario s;
+    if (scenario_parse(bytes_str(script), &s, NULL) != OK || scenario_check(&s, NULL) != OK) {
+        fail_msg("this script is invalid:\n%s", script);
+    }
+    compare_trial_sim(&s, &m);
+    scenario_release(&s);
+    if ((m.red && !m.only_missed) || m.is_void || m.undecided) {
+        fail_msg("%s\n%s", m.text, script);
+    }
+}
+
+/* Times are in milliseconds. */
+static void expect_between(enum measure measure, double least, double most)
+{
+    double value = m.values[measure] / (measure_unit(measure) == MEASURE_UNIT_TIME ? 1000 : 1);
+    if (!(least <= value && value <= most)) {
+        fail_msg("%s is %g, not from %g to %g:\n%s", measure_title(measure), value, least, most,
+                 script);
+    }
+}
+
+static void expect_available(bool available)
+{
+    if (available ? m.red : !m.red || strstr(m.text, "no write was answered") == NULL) {
+        fail_msg("%s\n%s", m.red ? m.text : "the run is green", script);
+    }
+}
+
+TEST(test_calibration_lost_follower_is_no_outage)
+{
+    static const char *const faults[] = {"crash follower",
+                                         "pause follower",
+                                         "isolate follower",
+                                         "power-loss follower",
+                                         "link follower<->all loss 100%",
+                                         "link follower<->all delay 3s",
+                                         "clog follower<->all",
+                                         "partition follower | rest"};
+    for (unsigned i = 0; i < SCRIPTS; i++) {
+        const char *clients = ANY(CLIENTS);
+        unsigned nodes = 3 + 2 * between(0, 1);
+        unsigned at_ms = between(1500, 4000);
+        unsigned for_ms = between(2000, 6000);
+        unsigned limit_ms = between(1500, 2500);
+        for (size_t e = 0; e < ARRAY_SIZE(ENGINES); e++) {
+            play(ENGINES[e], nodes,
+                 "length 11s\n%s\nat %ums %s for %ums\nexpect available within %ums", clients,
+                 at_ms, faults[i % ARRAY_SIZE(faults)], for_ms, limit_ms);
+            expect_available(true);
+            assert_false(m.estimated);
+            /* Basic Paxos may have to finish the slots that the lost node had begun. */
+            expect_between(MEASURE_DOWN, 0, e == 0 ? 1000 : 0);
+            if (e != 0) {
+                expect_between(MEASURE_LEADERS, 0, 0);
+                expect_between(MEASURE_FIRST_COMMIT, 0, 110);
+            }
+        }
+    }
+}
+
+TEST(test_calibration_lost_majority_is_down_for_that_long)
+{
+    static const char *const verbs[] = {"crash", "pause", "isolate", "power-loss"};
+    static const char *const targets[][3] = {{"all", "1 2", "follower1 follower2"},
+                                             {"all", "1 3 5", "follower1 follower2 follower3"}};
+    for (unsigned i = 0; i < SCRIPTS; i++) {
+        const char *clients = ANY(CLIENTS);
+        unsigned five = between(0, 1);
+        const char *target = ANY(targets[five]);
+        unsigned at_ms = between(1500, 4000);
+        unsigned for_ms = between(1000, 6000);
+        bool generous = between(0, 2) == 0;
+        for (size_t e = 0; e < ARRAY_SIZE(ENGINES); e++) {
+            play(ENGINES[e], 3 + 2 * five,
+                 "length 13s\n%s\nat %ums %s %s for %ums\nexpect available within %ums", clients,
+                 at_ms, verbs[i % ARRAY_SIZE(verbs)], target, for_ms,
+                 generous ? at_ms + for_ms + 2000 : for_ms - 500);
+            expect_available(generous);
+            expect_between(MEASURE_DOWN, for_ms - 500, for_ms + 2000);
+            expect_between(MEASURE_FIRST_COMMIT, for_ms, for_ms + 2000);
+            expect_between(MEASURE_SLOW, for_ms, 13000 - at_ms);
+            expect_between(MEASURE_LOST, 0, 0);
+        }
+    }
+}
+
+/* Followers wait for one to two election timeouts of 500 ms, from the last heartbeat on. */
+TEST(test_calibration_lost_leader_costs_one_election)
+{
+    static const char *const verbs[] = {"pause", "isolate", "power-loss"};
+    for (unsigned i = 0; i < SCRIPTS; i++) {
+        const char *clients = ANY(CLIENTS);
+        unsigned nodes = 3 + 2 * between(0, 1);
+        play(ENGINES[1 + i % 2], nodes,
+             "length 11s\n%s\nat %ums %s leader for 6s\nexpect available within 4s", clients,
+             between(1500, 4000), verbs[i % ARRAY_SIZE(verbs)]);
+        double elect_ms = m.values[MEASURE_ELECT] / 1000;
+        expect_available(true);
+        expect_between(MEASURE_DETECT, 400, 1010);
+        expect_between(MEASURE_ELECT, m.values[MEASURE_DETECT] / 1000, 2100);
+        expect_between(MEASURE_FIRST_COMMIT, elect_ms, elect_ms + 150);
+        expect_between(MEASURE_DOWN, elect_ms - 10, elect_ms + 250);
+        expect_between(MEASURE_WINDOWS, 1, 1);
+    }
+}
+
+/* A put takes two round trips in Basic Paxos, and so it does at a follower, which most nodes are.
+ */
+TEST(test_calibration_known_delay_gives_known_latency_and_costs)
+{
+    for (unsigned i = 0; i < 6; i++) {
+        unsigned nodes = 3 + 2 * (i % 2);
+        unsigned delay_ms = between(2, 25);
+        double phases = i % 3 == 0 ? 2 : 1;
+        play(ENGINES[i % 3], nodes,
+             "length 30s\nnetwork delay %ums\ndisk log 0 state 0 read 0\n"
+             "clients 1 think 50ms value 8KiB\nmix put 1\nexpect answers from 2s",
+             delay_ms);
+        assert_true(m.estimated && !m.probed && !m.red);
+        expect_between(MEASURE_PUT_P50, 4 * delay_ms, 4 * delay_ms + 1);
+        expect_between(MEASURE_LATENCY_MAX, 4 * delay_ms, 4 * delay_ms + 1);
+        expect_between(MEASURE_GAP, 50 + 4 * delay_ms, 51 + 4 * delay_ms);
+        expect_between(MEASURE_THROUGHPUT, 990.0 / (50 + 4 * delay_ms),
+                       1010 / (50 + 2 * phases * delay_ms));
+        expect_between(MEASURE_ROUNDS, 0.98 * phases, 1.02 * phases);
+        expect_between(MEASURE_SYNCS, 0.98 * phases * nodes, 1.02 * phases * nodes);
+        expect_between(MEASURE_BYTES, 8192 * (nodes - 1), 8192 * (nodes + 0.5));
+        /* The rest are commit notices, heartbeats and gossip. */
+        expect_between(MEASURE_MESSAGES, 2 * phases * (nodes - 1), 4 * nodes * nodes);
+        expect_between(MEASURE_DOWN, 0, 0);
+    }
+}
+
+/* The calls are a Poisson process, so their number varies by 1 % here. */
+TEST(test_calibration_throughput_is_the_offered_rate)
+{
+    play("raft", 3, "length 7s warm-up 2s\nclients 200 keys 1000 rate 2000\nmix put 1");
+    expect_between(MEASURE_THROUGHPUT, 1920, 2080);
+    expect_between(MEASURE_FAILED, 0, 0);
+}
+
+TEST(test_calibration_slow_cluster_is_not_down)
+{
+    static const char *const slow[] = {"disk log 30ms", "disk log 300ms", "network delay 60ms"};
+    for (unsigned i = 0; i < 18; i++) {
+        play(ENGINES[i % 3], 3 + 2 * (i % 2), "length 20s warm-up 8s\n%s\nclients 0\nat 5s crash 3",
+             slow[i / 6]);
+        expect_between(MEASURE_DOWN, 0, 0);
+    }
+}
+
+TEST(test_calibration_full_quota_is_downtime)
+{
+    play("raft", 3,
+         "length 12s\noption quota 64KiB\nclients 4 value 8KiB think 10ms\nmix put 1 del 1\n"
+         "at 3s isolate follower for 1ms");
+    assert_true(m.values[MEASURE_OK] > 100); /* The deletes go on. */
+    expect_between(MEASURE_DOWN, 9000, 10000);
+    expect_between(MEASURE_WINDOWS, 1, 1);
+}
+
+/* Probes are answered, but the client's puts time out at nodes that reach a majority. */
+TEST(test_calibration_probes_do_not_excuse_failing_clients)
+{
+    play("raft", 3,
+         "length 12s\nclients 1 think 300ms timeout 1ms retry 0%%\nmix put 1\n"
+         "network delay 2ms\nat 1s transfer follower\nexpect available within 2s");
+    expect_available(false);
+    expect_between(MEASURE_DOWN, 0, 0);
+}
+
+TEST(test_calibration_second_run_gives_only_the_downtime)
+{
+    static const char *const words[] = {"", "probes on", "probes off"};
+    static struct measured runs[ARRAY_SIZE(words)];
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
+        (void) seed_rng(NULL);
+        play("paxos", 5, "length 9s\nclients 4 %s\nat 3s isolate all for 4s", words[i]);
+        runs[i] = m;
+        assert_int_equal(m.probed, i == 1);
+        assert_int_equal(m.estimated, i == 2);
+    }
+    assert_true(runs[0].values[MEASURE_DOWN] == runs[1].values[MEASURE_DOWN]);
+    assert_true(runs[0].values[MEASURE_MESSAGES] == runs[2].values[MEASURE_MESSAGES]);
+    assert_true(runs[0].values[MEASURE_MESSAGES] < runs[1].values[MEASURE_MESSAGES]);
+}
+
+/* Only the probes bring the commit index to 100, and with it a fault that the first run lacks. */
+TEST(test_calibration_second_run_is_checked_except_for_bounds)
+{
+    const char *lines = "length 12s\nclients 1 think 300ms\nwhen commit 100 crash all for 3s";
+    play("raft", 3, "%s\nexpect leaders 1", lines);
+    assert_non_null(strstr(m.text, "with `probes on`"));
+    play("raft", 3, "%s\nexpect answers from 2s", lines);
+    assert_false(m.red);
+    assert_true(m.estimated);
+}
+
+TEST(test_calibration_sticky_clients_leave_a_cut_off_node)
+{
+    static const char *const sites = "site a nodes 1 2 3 clients 12 delays 0";
+    for (unsigned i = 0; i < 3; i++) {
+        play("raft", 3,
+             "length 8s warm-up 2s\nclients 12 keys 1000 think 50ms timeout 1s sticky %s\n"
+             "mix put 1\nat 2s isolate follower\n%s",
+             i == 0 ? "off" : "on", i == 2 ? sites : "");
+        assert_int_equal(m.stranded, i == 0);
+        expect_between(MEASURE_THROUGHPUT, i == 0 ? 0 : 190, i == 0 ? 50 : 240);
+        expect_between(MEASURE_DOWN, 0, 0);
+    }
+}
+
+TEST(test_calibration_each_of_1024_clients_calls)
+{
+    play("raft", 3,
+         "length 6s warm-up 3500ms\nclients 1024 keys 100000 think 1s\nmix put 1\n"
+         "expect answers from 2s");
+    assert_false(m.red);
+    expect_between(MEASURE_OK, 2048, 2048);
+}
+
+TEST(test_calibration_missed_line_is_named_and_the_run_goes_on)
+{
+    static const char *const lines[] = {"available within 1.25s",
+                                        "available within 2 election-timeouts",
+                                        "answers from 2s",
+                                        "writes 9999",
+                                        "leaders 1",
+                                        "overhead 1%",
+                                        "settled within 1us",
+                                        "renewals within 1ms",
+                                        "median within 10us",
+                                        "leader 1",
+                                        "voters 2"};
+    for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
+        char named[TEXT_MAX];
+        play("raft", 3,
+             "length 8s\nclients 4 holders 2\nat 3s crash all for 2s\nat 6s crash 1\nexpect %s",
+             lines[i]);
+        (void) snprintf(named, sizeof named, "missed `expect %s`: ", lines[i]);
+        if (!m.red || strstr(m.text, named) != m.text) {
+            fail_msg("%s\n%s", m.text, script);
+        }
+        expect_between(MEASURE_DOWN, 1500, 4000);
+        expect_between(MEASURE_LOST, 0, 0);
+    }
+}
