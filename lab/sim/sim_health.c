@@ -20,6 +20,11 @@ static bool network_troubled(const struct sim *sim)
     for (size_t i = 0; i < ARRAY_SIZE(troubles); i++) {
         count += sim->result->counts[troubles[i]];
     }
+    for (uint32_t i = 0; i < sim->scenario->steps_count; i++) {
+        const struct scenario_step *step = &sim->scenario->steps[i];
+        count += step->kind == STEP_QUALITY && step->at_us <= sim->now_us &&
+                 step->delay.max > sim->scenario->options[OPTION_ELECTION];
+    }
     return count > 0;
 }
 

@@ -228,6 +228,7 @@ TEST(test_calibration_probes_do_not_excuse_failing_clients)
          "length 12s\nclients 1 think 300ms timeout 1ms retry 0%%\nmix put 1\n"
          "network delay 2ms\nat 1s transfer follower\nexpect available within 2s");
     expect_available(false);
+    assert_non_null(strstr(m.text, "which could reach a majority"));
     expect_between(MEASURE_DOWN, 0, 0);
 }
 
@@ -305,5 +306,14 @@ TEST(test_calibration_missed_line_is_named_and_the_run_goes_on)
         }
         expect_between(MEASURE_DOWN, 1500, 4000);
         expect_between(MEASURE_LOST, 0, 0);
+    }
+}
+
+/* The delayed node applies the others' writes, and rightly reports that its own are stuck. */
+TEST(test_calibration_long_delay_is_no_violation)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        play("paxos", 3, "length 11s\nat 3s link follower<->all delay 3s for 6s");
+        assert_false(m.red);
     }
 }

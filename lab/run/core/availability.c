@@ -148,7 +148,9 @@ static void end_gap(struct availability *a)
     if (now > from_us + a->longest_us) {
         a->longest_us = now - from_us;
         a->longest_from_us = from_us;
+        a->longest_debtor = a->debtor;
     }
+    a->debtor = 0;
     a->served_us = now;
 }
 
@@ -185,14 +187,18 @@ bool availability_is_owed(struct availability *a)
     const struct scenario *s = a->run->scenario;
     uint64_t now = run_now(a->run);
     availability_update(a);
+    uint32_t debtors = a->failed;
     for (uint32_t client = 0; client < s->clients; client++) {
         const struct awaited_call *call = &a->calls[client];
         if (is_connected(a, waits_at(a, client)) &&
             (call->writes || now - call->sent_us >= scenario_available_us(s) / 4)) {
-            return true;
+            debtors |= 1U << waits_at(a, client);
         }
     }
-    return a->failed != 0;
+    if (debtors != 0 && now - a->served_us <= scenario_available_us(s)) {
+        a->debtor = (uint32_t) __builtin_ctz(debtors);
+    }
+    return debtors != 0;
 }
 
 void availability_probe_answered(struct availability *a, uint32_t node)
@@ -220,7 +226,15 @@ void availability_conclude(struct availability *a)
         uint64_t tenths = (10 * a->longest_us - 1) / s->options[OPTION_ELECTION] + 1;
         (void) snprintf(gap.text, sizeof gap.text, "%.6g election-timeouts", (double) tenths / 10);
     }
+    char cause[96] = "";
+    if (a->on_write == NULL) {
+        (void) snprintf(cause, sizeof cause,
+                        " (without `probes on`, idle clients count as an outage)");
+    } else if (a->longest_debtor != 0) {
+        (void) snprintf(cause, sizeof cause,
+                        "; a call waited or failed at node %u, which could reach a majority",
+                        a->longest_debtor);
+    }
     run_miss(r, "available", "R11", "no write was answered for %s, from %s on%s", gap.text,
-             run_time(a->longest_from_us).text,
-             a->on_write != NULL ? "" : " (without `probes on`, idle clients count as an outage)");
+             run_time(a->longest_from_us).text, cause);
 }

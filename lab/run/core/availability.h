@@ -45,6 +45,8 @@ struct availability {
     uint32_t doubted;     /* the nodes whose failed calls an answered probe would forgive */
     uint64_t served_us;   /* when the last gap ended; 0: none has */
     uint64_t longest_us, longest_from_us; /* the longest gap so far, and when it began */
+    /* A node that owed an answer before the limit had passed, in this gap and in the longest. */
+    uint32_t debtor, longest_debtor;
     /* Unless NULL, this is told of each answered call that shows service. */
     void (*on_write)(void *ctx, uint32_t node, uint64_t sent_us);
     void *ctx;
