@@ -75,8 +75,9 @@ static void print_leaders(const struct story *story, const struct run_result *r,
         (void) fprintf(out, "  leaders    %" PRIu64 " elected%s", r->counts[COUNT_LEADERS],
                        r->counts[COUNT_CHANGES] > 0 ? " or appointed" : "");
     }
-    (void) fprintf(out, "; longest time without an answered write: %s\n",
-                   r->counts[COUNT_WRITES_OK] == 0 ? "always" : gap);
+    (void) fprintf(out, "; longest time without an answered write: %s%s\n",
+                   r->counts[COUNT_WRITES_OK] == 0 ? "always" : gap,
+                   story->measured != NULL ? " (clients only)" : "");
 }
 
 static void print_downtime(const struct story *story, const struct run_result *r, FILE *out)
@@ -93,6 +94,11 @@ static void print_downtime(const struct story *story, const struct run_result *r
                    : story->real && r->probes > 0
                        ? "measured with probes, which may have slowed the clients"
                        : "measured with probes");
+    const struct scenario *s = story->scenario;
+    if (s->steps_count > 0 && s->steps[0].at_us < scenario_warm_up_us(s)) {
+        report_time(scenario_warm_up_us(s), total);
+        (void) fprintf(out, "             it leaves out the warm-up, which ends at %s\n", total);
+    }
     if (r->stranded) {
         (void) fprintf(out,
                        "  note       clients spent most of a fault waiting at an unreachable node;"

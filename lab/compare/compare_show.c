@@ -92,7 +92,13 @@ static void set_down(const struct comparison *c, const struct compare_cell *cell
         experiment_cell(&c->e, engine_name(cell->engine), cell->script->name, &down, t, at);
         return;
     }
-    struct table_cell *to = table_set(t, at, "%s", verdict);
+    double value = experiment_value(&c->e, engine_name(cell->engine), cell->script->name, down);
+    bool only_missed = cell->missed > 0 && cell->missed == cell->wrong;
+    if (only_missed) {
+        experiment_text(&c->e, &down, value, verdict);
+    }
+    struct table_cell *to = table_set(t, at, "%s%s", verdict, only_missed ? " (missed)" : "");
+    to->value = only_missed ? value : to->value;
     char *command = compare_cell_command(c, cell);
     to->tone = tone;
     table_replay(to, "%s", command);

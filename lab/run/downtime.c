@@ -167,6 +167,20 @@ static struct logged_call *served_calls(const struct record *r, size_t *ret_coun
     return calls;
 }
 
+/* Returns the latency after a gap, from the calls that end with it or later. The first ones may
+ * have sat out another outage, so this also looks ahead for a multiple of the gap's length. */
+static uint64_t latency_after_us(const struct logged_call *calls, size_t count, struct gap gap)
+{
+    uint64_t least_us = fastest_us(true, calls, count, gap.to_us);
+    uint64_t until_us = gap.to_us + least_us + 2 * (gap.to_us - gap.from_us);
+    for (size_t i = 0; i < count && calls[i].end_us <= until_us; i++) {
+        if (calls[i].start_us >= gap.to_us) {
+            least_us = u64_min(least_us, calls[i].end_us - calls[i].start_us);
+        }
+    }
+    return least_us;
+}
+
 struct downtime downtime_measure(const struct record *r)
 {
     const uint64_t *options = r->scenario->options;
@@ -175,6 +189,7 @@ struct downtime downtime_measure(const struct record *r)
     struct logged_call *calls = served_calls(r, &count);
     uint64_t end_us = record_end_us(r);
     uint64_t from_us = u64_max(r->warm_up_us, scenario_workload_us(r->scenario));
+    uint64_t up_us = 0; /* The last downtime ended then, and earlier calls have waited for that. */
     if (count > 0 && calls[0].end_us <= DOWNTIME_START_ELECTIONS * options[OPTION_ELECTION]) {
         from_us = u64_max(from_us, calls[0].end_us);
     }
@@ -183,11 +198,13 @@ struct downtime downtime_measure(const struct record *r)
         d.longest_gap_us = u64_max(d.longest_gap_us, to_us - from_us);
         if (to_us - from_us > options[OPTION_HEARTBEAT]) {
             size_t before = (size_t) u64_min(i, DOWNTIME_NEIGHBOURS);
-            uint64_t latency_us = u64_max(fastest_us(true, calls + i - before, before, 0),
-                                          fastest_us(true, calls + i, count - i, to_us));
+            uint64_t latency_us =
+                u64_max(fastest_us(true, calls + i - before, before, up_us),
+                        latency_after_us(calls + i, count - i, (struct gap) {from_us, to_us, 0}));
             if (to_us - from_us > options[OPTION_HEARTBEAT] + DOWNTIME_FACTOR * latency_us) {
                 d.total_us += to_us - from_us;
                 d.windows++;
+                up_us = to_us;
             }
         }
         from_us = to_us;

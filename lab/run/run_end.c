@@ -111,7 +111,7 @@ static void fail_if_missed(struct run *r)
     struct run_result *result = r->result;
     if (!result->red && result->missed[0] != '\0') {
         result->red = true;
-        result->only_missed = r->phase == PHASE_OVER;
+        result->only_missed = true;
         result->unmet[0] = '\0';
         (void) snprintf(result->text, sizeof result->text, "missed %s", result->missed);
     }
@@ -139,7 +139,6 @@ void run_end_early(struct run *r)
         result->only_stuck = !result->red;
         result->red = true;
     }
-    fail_if_missed(r);
 }
 
 static void drain(struct run *r, bool late)
@@ -304,12 +303,14 @@ static void settle(struct run *r, uint64_t now)
     if (idle ? now >= director_of(r)->ask_us : now >= r->deadline_us) {
         ask_all(r, now);
     }
-    if (awaits_voters(r, now)) {
-        return;
-    }
     const char *owed = run_members_owed(r);
-    if (idle && owed == NULL && (r->world->unmanaged || agree(r))) {
+    bool settled = idle && owed == NULL && (r->world->unmanaged || agree(r));
+    bool awaits = awaits_voters(r, now);
+    /* The wait for voters counts only if they come. */
+    if (settled && (r->result->settle_us == 0 || (director_of(r)->awaits_voters && !awaits))) {
         r->result->settle_us = u64_max(now - r->length_us, 1); /* 0: it never did */
+    }
+    if (settled && !awaits) {
         run_phase(r, PHASE_READ_BACK, patience(r));
     } else if (now >= r->deadline_us && must_serve(r)) {
         fail_unsettled(r, owed != NULL ? owed : "not settled");

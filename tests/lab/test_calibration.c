@@ -317,3 +317,29 @@ TEST(test_calibration_long_delay_is_no_violation)
         assert_false(m.red);
     }
 }
+
+TEST(test_calibration_outage_before_the_first_write_of_a_client_counts)
+{
+    play("raft", 3, "length 12s\nmix get 1\nat 2s crash 1 2 for 6s\nexpect available within 5s");
+    expect_available(false);
+}
+
+/* The few writes that are answered in between have waited for seconds, which is not latency. */
+TEST(test_calibration_outages_in_quick_succession_add_up)
+{
+    for (unsigned i = 0; i < 9; i++) {
+        unsigned apart_ms = between(2003, 2040);
+        play(ENGINES[i % 3], 3,
+             "length 12s\nat 3s disk all hang for 2s\nat %ums disk all hang for 2s\n"
+             "at %ums %s for 2s",
+             3000 + apart_ms, 3000 + 2 * apart_ms, i % 2 == 0 ? "disk all hang" : "crash 1 2");
+        expect_between(MEASURE_DOWN, 5500, 8000);
+    }
+}
+
+TEST(test_calibration_waiting_for_voters_is_not_slow_settling)
+{
+    play("raft", 3, "length 4s\nexpect voters 2\nexpect settled within 5s");
+    assert_true(m.red);
+    assert_null(strstr(m.text, "settled"));
+}

@@ -235,6 +235,10 @@ void availability_conclude(struct availability *a)
                         "; a call waited or failed at node %u, which could reach a majority",
                         a->longest_debtor);
     }
+    bool is_first = r->result->missed[0] == '\0' && !r->result->red;
     run_miss(r, "available", "R11", "no write was answered for %s, from %s on%s", gap.text,
              run_time(a->longest_from_us).text, cause);
+    if (is_first) { /* Pictures of the run end where the limit had passed. */
+        r->result->at_us = a->longest_from_us + scenario_available_us(s);
+    }
 }

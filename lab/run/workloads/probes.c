@@ -22,7 +22,7 @@
 #include "lab/run/workloads/workload.h"
 #include "lab/support/ask.h"
 
-enum { LATENCIES = 8, TIMEOUT_ELECTIONS = 10, INTERVAL_MIN_US = 2000 };
+enum { LATENCIES = 4, TIMEOUT_ELECTIONS = 10, INTERVAL_MIN_US = 2000 };
 
 STATIC_ASSERT((int) RUN_PROBES_MAX <= SCENARIO_CLIENTS_MAX, "a call log has room for each probe");
 
@@ -34,16 +34,17 @@ struct probes {
     uint64_t due_us;
     uint32_t node;                    /* This node gets the next probe. */
     uint32_t tried;                   /* This many nodes had their turn since the last answer. */
-    uint64_t answers;                 /* This many writes and probes were answered. */
-    uint64_t latencies_us[LATENCIES]; /* These are the latencies of the last ones. */
+    uint64_t samples;                 /* This many latencies were sampled. */
+    uint64_t sampled_us;              /* The last one was sampled then. */
+    uint64_t latencies_us[LATENCIES]; /* These are the last samples. */
     uint64_t sent_us[RUN_PROBES_MAX]; /* This is 0 unless that probe is open. */
 };
 
-/* Returns the least recent latency, which the calls that sat out an outage rarely raise. */
+/* Returns the least recent latency. Samples do not overlap, so an outage spoils only one. */
 static uint64_t latency_us(const struct probes *p)
 {
     uint64_t least_us = p->latencies_us[0];
-    for (uint32_t i = 1; i < u64_min(p->answers, LATENCIES); i++) {
+    for (uint32_t i = 1; i < u64_min(p->samples, LATENCIES); i++) {
         least_us = u64_min(least_us, p->latencies_us[i]);
     }
     return least_us;
@@ -56,7 +57,8 @@ static void rest(struct probes *p, uint64_t from_us, bool stands_in)
     uint64_t quiet_us = p->interval_us / 2 + 1;
     p->tried = 0;
     p->due_us = limit_us == 0 ? UINT64_MAX : from_us + (stands_in ? quiet_us : limit_us / 2 + 1);
-    if (p->measure) {
+    /* Gaps count from the first answer, so there has to be one before the first fault. */
+    if (p->measure || p->samples == 0) {
         p->due_us = u64_min(p->due_us, u64_max(from_us, p->from_us) + quiet_us);
     }
 }
@@ -65,7 +67,10 @@ static void take_answer(struct probes *p, uint32_t node, uint64_t sent_us, bool 
 {
     struct run *r = p->workload.run;
     uint32_t doubted = r->availability->doubted;
-    p->latencies_us[p->answers++ % LATENCIES] = run_now(r) - sent_us;
+    if (sent_us >= p->sampled_us) {
+        p->sampled_us = run_now(r);
+        p->latencies_us[p->samples++ % LATENCIES] = p->sampled_us - sent_us;
+    }
     p->node = doubted != 0 ? (uint32_t) __builtin_ctz(doubted) : node;
     rest(p, run_now(r), is_probe);
     run_wake(r, p->due_us);
