@@ -92,7 +92,7 @@ def test_control_without_quorum_reads_is_red():
            r"(?s)^Basic Paxos against Raft\n.*not compared: meant to be red.*red as expected 3/3")
     honest = CONTROL.replace(" reads local", "")
     r = expect(sim("compare", write("honest.fault", honest), "--no-output", "--trials", "3"), RED,
-               r"(?s)\nhonest +downtime +not compared: a trial went wrong\n.*not red as expected")
+               r"(?s)\nhonest +downtime .estimate. +not compared: a trial went wrong\n.*not red as expected")
     assert "synod-sim run --scenario" in r.stdout, r.stdout
     r = expect(sim("compare", write("stale.fault", CONTROL.replace("expect red K1\n", "")),
                    "--no-output", "--trials", "2"), RED, r"raft +RED 2/2 \(K1, seed 1\)")
