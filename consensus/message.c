@@ -166,7 +166,7 @@ enum message_lane message_lane(const struct message *m)
     case MSG_PAXOS_PROMISE:
         return m->entries_count > 0 ? LANE_BULK : LANE_URGENT;
     case MSG_PAXOS_NACK:
-        return m->withheld ? LANE_BULK : LANE_URGENT; /* it follows those values: acceptor.h */
+        return m->withheld ? LANE_BULK : LANE_URGENT; /* see acceptor_messages.h */
     default:
         return LANE_URGENT;
     }

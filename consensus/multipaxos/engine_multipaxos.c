@@ -11,7 +11,7 @@
  *     PREPREPARE        candidate -> all     ctx = attempt, epoch = promised          (ours)
  *     PREPREPARE_REPLY  back                 reject, ctx, hint.epoch = promised       (ours)
  *     PREPARE           candidate -> all     epoch, pos.index = first slot, ctx       2.2 phase 1a
- *     PROMISE           back, after write    see acceptor.h                           2.2 phase 1b
+ *     PROMISE           back, after write    see acceptor_messages.h                  2.2 phase 1b
  *     ACCEPT            leader -> all        epoch, entries, commit, ctx = serial     2.2 phase 2a
  *     ACCEPTED          back, after write    epoch, [pos.index, last], commit         2.2 phase 2b
  *     NACK              back                 epoch refused, hint.epoch = promised     2.2 (abandon)

@@ -207,7 +207,7 @@ void mp_on_preprepare_reply(struct multipaxos *mp, const struct message *m)
     }
 }
 
-/* A probe (acceptor.h) has hint.index 1 if this candidate only waits for pages. */
+/* A probe (acceptor_messages.h) has hint.index 1 if this candidate only waits for pages. */
 static void send_prepare(struct multipaxos *mp, uint32_t rank, bool probe)
 {
     struct mp_candidate *c = &mp->candidate;

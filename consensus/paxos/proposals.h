@@ -38,7 +38,7 @@ struct attempt {
     struct value *own; /* The value that wants this slot, or NULL if the slot is only finished. */
     bool bound;
     bool unsent;      /* The request of this phase leaves with the next flush. */
-    bool probe;       /* The request repeats a prepare, and asks for no values (acceptor.h). */
+    bool probe;       /* The request repeats a prepare as a probe (acceptor_messages.h). */
     uint64_t refused; /* The acceptors that have refused this phase, as a bitmap by rank. */
     uint64_t request; /* proposals.request when this attempt last asked for values. */
     struct attempt_timer timer;
