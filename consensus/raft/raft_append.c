@@ -161,7 +161,6 @@ void raft_on_pulled(struct raft *r, const struct message *m)
     if (m->epoch > r->term || r->role != ROLE_FOLLOWER) {
         raft_become_follower(r, u64_max(m->epoch, r->term), 0);
     }
-    raft_fetch_cancel(r); /* R3: the donor's log may differ in what becomes committed now. */
     raft_commit_to(r, raft_merge(r, m));
 }
 

@@ -131,7 +131,9 @@ void raft_on_fetch_reply(struct raft *r, const struct message *m)
     if (!current || r->role == ROLE_LEADER || r->leader != 0) {
         return;
     }
-    bool agree = m->pos.index <= log_commit(log) || raft_log_matches(r, m->pos);
+    /* This log may have changed since the request. raft_merge does not compare committed entries,
+     * and the donor's may differ from them, so the reply must not overlap any (R3). */
+    bool agree = m->pos.index >= log_commit(log) && raft_log_matches(r, m->pos);
     if (!agree || !raft_pos_newer(m->hint, log_last_pos(log))) {
         raft_fetch_cancel(r);
         return;

@@ -459,19 +459,59 @@ TEST(test_raft_candidate_fetches_from_the_newest_log)
     assert_non_null(sent(RAFT_FETCH, 2));
 }
 
-/* R3: the donor's entry 3 follows its own entry 2, and not the one that a pull has committed. */
-TEST(test_raft_fetch_is_not_joined_to_pulled_entries)
+/* Node 1 of five stands in term 4, and fetches from node 5. Returns the id of the request. */
+static uint64_t begin_fetch(void)
 {
     start_with(5, (struct hard_state){.epoch = 4, .commit = 1}, LOG(1));
     pass(2 * ELECTION_US);
     hear(5, RAFT_PREVOTE_REPLY, .epoch = 4, .reject = true, .hint = {3, 2}, .seen = 1 | 1 << 4);
-    uint64_t id = sent(RAFT_FETCH, 5)->ctx;
+    return sent(RAFT_FETCH, 5)->ctx;
+}
+
+/* Node 5 replies with its entries 2 and 3, which are of term 2. */
+static void answer_fetch(uint64_t id)
+{
+    hear(5, RAFT_FETCH_REPLY, .epoch = 4, .ctx = id, .pos = {1, 1}, .hint = {3, 2},
+         WITH({2, 2, command(22)}, {3, 2, command(32)}));
+}
+
+/* Node 2 leads term 4 but hears no quorum, so node 1 takes its entry 2 and keeps standing. */
+static void append_during_fetch(uint64_t term, bool committed)
+{
+    hear(2, RAFT_APPEND, .epoch = 4, .pos = {1, 1}, .commit = committed ? 2 : 1, .seen = 1 | 1 << 1,
+         WITH({2, term, command(21)}));
+    assert_int_equal(status().role, ROLE_CANDIDATE);
+    assert_int_equal(status().last, 2);
+}
+
+/* R3: the donor's entry 3 follows its own entry 2, and not the one that a pull has committed. */
+TEST(test_raft_fetch_is_not_joined_to_pulled_entries)
+{
+    uint64_t id = begin_fetch();
     consensus_pull(e.consensus, 2);
     hear(2, PULL_REPLY, .epoch = 4, .pos.index = 1, WITH({2, 1, command(21)}));
     assert_int_equal(status().commit, 2);
-    hear(5, RAFT_FETCH_REPLY, .epoch = 4, .ctx = id, .pos = {1, 1}, .hint = {3, 2},
-         WITH({2, 2, command(22)}, {3, 2, command(32)}));
+    answer_fetch(id);
     assert_int_equal(status().last, 2);
+}
+
+TEST(test_raft_fetch_is_not_joined_to_entries_that_a_leader_has_committed)
+{
+    uint64_t id = begin_fetch();
+    append_during_fetch(1, true);
+    answer_fetch(id);
+    assert_int_equal(status().last, 2);
+}
+
+/* R4: the leader counts this node's copy of an entry of term 4, but not of one of term 1. */
+TEST(test_raft_fetch_takes_only_a_log_that_is_still_newer)
+{
+    for (uint64_t term = 1; term <= 4; term += 3) {
+        uint64_t id = begin_fetch();
+        append_during_fetch(term, false);
+        answer_fetch(id);
+        assert_int_equal(log_slot(e.log, 2)->epoch, term == 4 ? 4 : 2);
+    }
 }
 
 /* Thesis 6.4; R9: a read waits for the no-op of the term, then for a quorum that still follows. */
