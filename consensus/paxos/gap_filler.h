@@ -5,6 +5,9 @@
  * lowest unfinished slot. If that stays open for too long, the node runs both phases for it and for
  * the other gaps, which get the value that phase 1 finds or a no-op (Paxos Made Simple 3). The wait
  * is random, so that two nodes seldom do this at once. Safety does not depend on it.
+ *
+ * A proposer that has never heard of those slots runs into them one by one, and each slot that it
+ * finishes restarts the wait. So a node also fills the gaps if the log only creeps through them.
  */
 #ifndef SYNOD_CONSENSUS_PAXOS_GAP_FILLER_H
 #define SYNOD_CONSENSUS_PAXOS_GAP_FILLER_H
@@ -19,6 +22,8 @@ struct gap_filler {
     uint64_t goal; /* This node has decided to fill the gaps up to this slot. */
     uint64_t since_us;
     uint64_t due_us; /* When to look again, or UINT64_MAX. */
+    uint64_t backlog; /* The highest slot that was in use at backlog_us. */
+    uint64_t backlog_us;
 };
 
 /* Call it after each input, with the highest slot that is in use or that a read waits for. */

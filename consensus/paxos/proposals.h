@@ -54,7 +54,7 @@ struct proposals {
     /* Reports that the attempt's proposer is now PREPARING, ACCEPTING or CHOSEN. */
     void (*on_phase)(struct engine *e, struct attempt *attempt);
 
-    struct attempt *attempts; /* They ascend by slot, and are at most options.inflight_max. */
+    struct attempt *attempts; /* They ascend by slot, and proposals_have_room limits them. */
     uint32_t count;
     uint32_t capacity;
     struct value **queue; /* The values without a slot, oldest first, with one reference each. */
@@ -77,12 +77,14 @@ bool proposals_withdraw(struct proposals *p, const struct value *value);
 /* Returns the attempt at this slot, or NULL. It is valid until an attempt begins or ends. */
 struct attempt *proposals_at(const struct proposals *p, uint64_t slot);
 
-/* Whether both the log and options.inflight_max leave room for an attempt at this slot. */
-bool proposals_have_room(const struct proposals *p, uint64_t slot);
+enum attempt_purpose { ATTEMPT_QUEUED_VALUE, ATTEMPT_FINISH };
+
+/* Whether there is room for an attempt at this slot, here and in the log. Values get none beyond
+ * options.inflight_max attempts. As many again are reserved for gaps, which hold up all values. */
+bool proposals_have_room(const struct proposals *p, uint64_t slot, enum attempt_purpose purpose);
 
 /* Begins an attempt for the oldest queued value, or only to finish the slot. Does nothing if there
  * is no room, if the slot has an attempt, or if it is known to be chosen. */
-enum attempt_purpose { ATTEMPT_QUEUED_VALUE, ATTEMPT_FINISH };
 void proposals_start(struct proposals *p, uint64_t slot, uint64_t round,
                      enum attempt_purpose purpose);
 
