@@ -17,7 +17,17 @@ static const char *mode_text(enum random_mode mode)
     return (const char *[]) {"delivers", "holds", "drops"}[mode];
 }
 
-static void set_link(struct random_world *w, struct random_node *a, struct random_node *b,
+void random_set_lane(struct random_world *w, struct random_node *to, uint32_t from,
+                     enum message_lane lane, enum random_mode mode)
+{
+    if (from != to->id && random_lane(to, from, lane)->mode != mode) {
+        random_lane(to, from, lane)->mode = mode;
+        random_say(w, "the %s lane %u->%u %s messages", lane == LANE_BULK ? "bulk" : "urgent", from,
+                   to->id, mode_text(mode));
+    }
+}
+
+void random_set_link(struct random_world *w, struct random_node *a, struct random_node *b,
                      enum random_mode mode)
 {
     bool changes = false;
@@ -39,7 +49,7 @@ static void partition(struct random_world *w, uint32_t side)
     enum random_mode cut = draw_cut(w);
     RANDOM_FOR_EACH(w, a) {
         for (struct random_node *b = w->nodes; b < a; b++) {
-            set_link(w, b, a, ((side >> a->id ^ side >> b->id) & 1) != 0 ? cut : RANDOM_DELIVER);
+            random_set_link(w, b, a, ((side >> a->id ^ side >> b->id) & 1) != 0 ? cut : RANDOM_DELIVER);
         }
     }
 }
@@ -77,7 +87,7 @@ static void make_hub(struct random_world *w, struct random_node *hub)
     enum random_mode cut = draw_cut(w);
     RANDOM_FOR_EACH(w, a) {
         for (struct random_node *b = w->nodes; b < a; b++) {
-            set_link(w, b, a,
+            random_set_link(w, b, a,
                      random_percent(w, a == hub || b == hub ? 90 : 35) ? RANDOM_DELIVER : cut);
         }
     }
@@ -93,9 +103,7 @@ static void break_lanes(struct random_world *w, struct random_node *n)
             uint32_t from = incoming ? peer->id : n->id;
             bool bulk = random_percent(w, 65);
             enum random_mode mode = RANDOM_ONE_OF(w, RANDOM_DELIVER, RANDOM_HOLD, RANDOM_DROP);
-            random_lane(to, from, bulk ? LANE_BULK : LANE_URGENT)->mode = mode;
-            random_say(w, "the %s lane %u->%u %s messages", bulk ? "bulk" : "urgent", from, to->id,
-                       mode_text(mode));
+            random_set_lane(w, to, from, bulk ? LANE_BULK : LANE_URGENT, mode);
         }
     }
 }
@@ -118,11 +126,15 @@ static void hold_type(struct random_world *w, struct random_node *n)
 
 /* Nodes. */
 
-static void jump_clock(struct random_world *w, struct random_node *n)
+void random_jump_clock(struct random_world *w, struct random_node *n, uint32_t us)
 {
-    uint32_t us = RANDOM_ONE_OF(w, 1, 6, 6) * RANDOM_ELECTION_US / 3;
     random_say(w, "the clock of node %u jumps by %u us", n->id, us);
     n->skew_us += us;
+}
+
+static void jump_clock(struct random_world *w, struct random_node *n)
+{
+    random_jump_clock(w, n, RANDOM_ONE_OF(w, 1, 6, 6) * RANDOM_ELECTION_US / 3);
 }
 
 static void report_down(struct random_world *w, struct random_node *n, uint32_t peer)

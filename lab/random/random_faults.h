@@ -17,6 +17,15 @@ void random_faults_init(struct random_faults *f, struct random_world *w);
 /* Draws one fault, and carries it out. */
 void random_faults_strike(const struct random_faults *f, struct random_world *w);
 
+/* Sets what happens to the messages in one lane, or in all four lanes between two nodes. */
+void random_set_lane(struct random_world *w, struct random_node *to, uint32_t from,
+                     enum message_lane lane, enum random_mode mode);
+void random_set_link(struct random_world *w, struct random_node *a, struct random_node *b,
+                     enum random_mode mode);
+
+/* Moves the node's clock forward. */
+void random_jump_clock(struct random_world *w, struct random_node *n, uint32_t us);
+
 /* Ends all faults of links, disks and state machines. */
 void random_heal(struct random_world *w);
 

@@ -1,43 +1,39 @@
-/* random_run.c - the settings, the clients and the end of a random run. See random_run.h. */
+/* random_run.c - the settings, the faults and the end of a random run. See random_run.h. */
 #include "lab/random/random_run.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "lab/random/random_faults.h"
-#include "lab/support/entries.h"
+#include "lab/random/random_minority.h"
 
 enum {
     STEPS_PER_NODE = 400,
     COMMITS_MAX = 40, /* A run that commits this much has too few faults to be worth more time. */
     UNCOMMITTED_MAX = 6,
     WEIGHT_STEPS = 128, /* The lanes get new weights after this many steps. */
-    LARGE_BYTES = 4200, /* Some rules of the engines apply only from 4 KiB on. */
+    MINORITY_PERCENT = 10, /* These runs begin with the opening of random_minority.h. */
     RECOVERY_TIMEOUTS = 100,
 };
 
-/* The chances are in percent. */
-struct clients {
-    uint32_t write_chance;
-    uint32_t read_chance;
-    uint32_t large_chance;
-    uint64_t calls;
-};
-
-static void start_world(struct random_world *w, const struct engine_ops *engine, bool may_grow)
+static void start_world(struct random_world *w, const struct engine_ops *engine,
+                        const struct random_faults *faults, bool minority)
 {
     struct test_engine model;
     struct consensus_options *o = &model.options;
-    test_engine_init(&model, engine, 1, RANDOM_ONE_OF(w, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5));
+    uint32_t voters =
+        minority ? RANDOM_ONE_OF(w, 3, 5, 5, 5) : RANDOM_ONE_OF(w, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5);
+    test_engine_init(&model, engine, 1, voters);
     o->election_us = RANDOM_ELECTION_US;
     o->heartbeat_us = RANDOM_ELECTION_US / RANDOM_ONE_OF(w, 2, 3, 5);
     o->backoff_min_us = RANDOM_ELECTION_US / 100;
-    if (random_percent(w, 60)) {
+    if (minority) {
+        o->check_quorum = random_percent(w, 25); /* Without it, a leader lasts in a minority. */
+    } else if (random_percent(w, 60)) {
         o->pre_vote = random_percent(w, 30);
         o->check_quorum = random_percent(w, 20);
         o->quorum_connected = random_percent(w, 20);
     }
-    o->message_bytes_max = RANDOM_ONE_OF(w, 1, 100, 1 << 20);
     o->inflight_max = RANDOM_ONE_OF(w, 1, 2, 4, 64, 64);
     model.memory_max = RANDOM_ONE_OF(w, 1, 100, 1 << 20, 1 << 20);
     model.slots_max = RANDOM_ONE_OF(w, 3, 8, 4096, 4096);
@@ -48,33 +44,11 @@ static void start_world(struct random_world *w, const struct engine_ops *engine,
     w->step_us = RANDOM_ONE_OF(w, 1, 1, 100, 1000);
     random_say(
         w,
-        "%u voters, pre_vote %d, check_quorum %d, quorum_connected %d, message_bytes_max %u, "
+        "%u voters, pre_vote %d, check_quorum %d, quorum_connected %d, "
         "inflight_max %u; the log keeps %zu bytes and %" PRIu64 " slots in memory",
-        o->members.count, o->pre_vote, o->check_quorum, o->quorum_connected, o->message_bytes_max,
+        o->members.count, o->pre_vote, o->check_quorum, o->quorum_connected,
         o->inflight_max, model.memory_max, model.slots_max);
-    random_world_start(w, &model, o->members.count + (may_grow && random_percent(w, 40)));
-}
-
-static void propose(struct clients *c, struct random_world *w, struct random_node *n)
-{
-    if (!consensus_can_propose(n->engine.consensus)) {
-        return;
-    }
-    struct value *value =
-        value_numbered(++c->calls, random_percent(w, c->large_chance) ? LARGE_BYTES : 8);
-    struct command command;
-    for (size_t cursor = 0; value_next(value, &cursor, &command);) {
-        observer_submit(w->checker, command.tag, command.payload);
-    }
-    random_say(w, "node %u: propose %08" PRIx32, n->id, value->crc);
-    ERR_IGNORE(consensus_propose(random_tick(w, n), value)); /* The tick may have deposed it. */
-    value_unref(value);
-}
-
-static void begin_read(struct clients *c, struct random_world *w, struct random_node *n)
-{
-    random_say(w, "node %u: read", n->id);
-    ERR_IGNORE(consensus_read(random_tick(w, n), ++c->calls)); /* It may know no leader. */
+    random_world_start(w, &model, o->members.count + (faults->reconfigures && random_percent(w, 40)));
 }
 
 static void draw_weights(struct random_world *w, uint32_t spread)
@@ -88,7 +62,7 @@ static void draw_weights(struct random_world *w, uint32_t spread)
 
 /* Faults and reads are more likely just after an election or a commit, when few nodes know of it.
  */
-static void run_with_faults(struct clients *c, struct random_world *w,
+static void run_with_faults(struct random_clients *c, struct random_world *w,
                             const struct random_faults *faults)
 {
     uint32_t steps_per_fault = RANDOM_ONE_OF(w, 3, 6, 12, 25) * w->count;
@@ -109,17 +83,20 @@ static void run_with_faults(struct clients *c, struct random_world *w,
         struct random_node *n = random_any(w);
         if (random_percent(w, c->write_chance) &&
             log_last(n->engine.log) < observer_committed(w->checker) + UNCOMMITTED_MAX) {
-            propose(c, w, n);
+            random_clients_propose(c, w, n);
+        }
+        if (random_percent(w, c->withdraw_chance)) {
+            random_clients_withdraw(c, w);
         }
         if (random_percent(w, eventful ? 10 * c->read_chance : c->read_chance)) {
-            begin_read(c, w, random_any(w));
+            random_clients_read(c, w, random_any(w));
         }
     }
 }
 
 /* Does what clients and replicas would do, and returns a voter that cannot read `goal` yet, or 0.
  */
-static uint32_t push_towards(struct clients *c, struct random_world *w, uint64_t goal)
+static uint32_t push_towards(struct random_clients *c, struct random_world *w, uint64_t goal)
 {
     const struct random_node *newest = w->nodes;
     uint32_t behind = 0;
@@ -133,12 +110,12 @@ static uint32_t push_towards(struct clients *c, struct random_world *w, uint64_t
             }
         }
         if (observer_committed(w->checker) < goal) {
-            propose(c, w, n);
+            random_clients_propose(c, w, n);
         }
         if (random_votes(newest, n->id) &&
             (n->read_index < goal || n->applied.index < n->read_index)) {
             behind = n->id;
-            begin_read(c, w, n);
+            random_clients_read(c, w, n);
         }
         random_settle(w, n);
     }
@@ -146,7 +123,7 @@ static uint32_t push_towards(struct clients *c, struct random_world *w, uint64_t
 }
 
 /* R11: without faults, something new is committed, and every voter can read it. */
-static void require_progress(struct clients *c, struct random_world *w)
+static void require_progress(struct random_clients *c, struct random_world *w)
 {
     uint64_t goal = observer_committed(w->checker) + 1;
     uint64_t end_us = w->now_us + RECOVERY_TIMEOUTS * RANDOM_ELECTION_US;
@@ -173,15 +150,18 @@ bool random_run(const struct engine_ops *engine, uint64_t seed, FILE *steps,
 {
     struct random_world *w = xcalloc(1, sizeof *w);
     struct random_faults faults;
-    struct clients clients = {0};
+    struct random_clients clients;
     w->result = result;
     w->steps = steps;
     rng_init(&w->rng, seed);
     random_faults_init(&faults, w);
-    clients.write_chance = RANDOM_ONE_OF(w, 2, 5, 15);
-    clients.read_chance = RANDOM_ONE_OF(w, 0, 2, 8);
-    clients.large_chance = RANDOM_ONE_OF(w, 0, 0, 0, 0, 0, 30);
-    start_world(w, engine, faults.reconfigures);
+    random_clients_init(&clients, w);
+    bool minority = random_percent(w, MINORITY_PERCENT);
+    start_world(w, engine, &faults, minority);
+    if (minority) {
+        draw_weights(w, RANDOM_ONE_OF(w, 1, 4, 10));
+        random_minority_play(w, &clients);
+    }
     run_with_faults(&clients, w, &faults);
     if (random_percent(w, 25)) {
         require_progress(&clients, w);
@@ -190,6 +170,7 @@ bool random_run(const struct engine_ops *engine, uint64_t seed, FILE *steps,
     result->steps += w->step;
     result->commits += observer_committed(w->checker);
     bool green = random_green(w);
+    random_clients_release(&clients);
     random_world_release(w);
     free(w);
     return green;

@@ -256,6 +256,8 @@ static void start(struct random_world *w, struct random_node *n)
     n->incarnation++;
     n->applied = n->engine.state;
     n->engine.options.seed = rng_u64(&w->rng);
+    n->engine.options.message_bytes_max = RANDOM_ONE_OF(w, 1, 100, 1 << 20);
+    random_say(w, "node %u has message_bytes_max %u", n->id, n->engine.options.message_bytes_max);
     test_engine_start(&n->engine);
 }
 

@@ -514,6 +514,18 @@ TEST(test_raft_fetch_takes_only_a_log_that_is_still_newer)
     }
 }
 
+/* R5: the donor has committed its own entry 3, which comes only with the next reply. */
+TEST(test_raft_fetch_commits_only_what_it_has_compared)
+{
+    start_with(5, (struct hard_state){.epoch = 4, .commit = 1}, LOG(1, 1, 1));
+    pass(2 * ELECTION_US);
+    hear(5, RAFT_PREVOTE_REPLY, .epoch = 4, .reject = true, .hint = {3, 2}, .seen = 1 | 1 << 4);
+    uint64_t id = sent(RAFT_FETCH, 5)->ctx;
+    hear(5, RAFT_FETCH_REPLY, .epoch = 4, .ctx = id, .pos = {1, 1}, .hint = {3, 2}, .commit = 3,
+         WITH({2, 1, command(0)}));
+    assert_int_equal(status().commit, 2);
+}
+
 /* Thesis 6.4; R9: a read waits for the no-op of the term, then for a quorum that still follows. */
 TEST(test_raft_read_needs_own_term_commit_and_a_quorum)
 {
