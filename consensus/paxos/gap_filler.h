@@ -21,7 +21,7 @@ struct gap_filler {
     uint64_t last; /* The highest slot that was in use when the watch began. */
     uint64_t goal; /* This node has decided to fill the gaps up to this slot. */
     uint64_t since_us;
-    uint64_t due_us; /* When to look again, or UINT64_MAX. */
+    uint64_t due_us;  /* When to look again, or UINT64_MAX. */
     uint64_t backlog; /* The highest slot that was in use at backlog_us. */
     uint64_t backlog_us;
 };

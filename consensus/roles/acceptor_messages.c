@@ -93,10 +93,10 @@ void acceptor_on_prepare_all(struct acceptor *a, struct engine *e, const struct 
         return;
     }
     if (raised) {
-        engine_trace(e, (struct trace_event){.kind = TRACE_PROMISE,
-                                             .epoch = m->epoch,
-                                             .index = m->pos.index,
-                                             .to = m->from});
+        engine_trace(e, (struct trace_event) {.kind = TRACE_PROMISE,
+                                              .epoch = m->epoch,
+                                              .index = m->pos.index,
+                                              .to = m->from});
     }
     struct message *reply = message_new(MSG_PAXOS_PROMISE, m->from);
     reply->epoch = m->epoch;

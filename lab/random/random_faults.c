@@ -49,7 +49,8 @@ static void partition(struct random_world *w, uint32_t side)
     enum random_mode cut = draw_cut(w);
     RANDOM_FOR_EACH(w, a) {
         for (struct random_node *b = w->nodes; b < a; b++) {
-            random_set_link(w, b, a, ((side >> a->id ^ side >> b->id) & 1) != 0 ? cut : RANDOM_DELIVER);
+            random_set_link(w, b, a,
+                            ((side >> a->id ^ side >> b->id) & 1) != 0 ? cut : RANDOM_DELIVER);
         }
     }
 }
@@ -88,7 +89,8 @@ static void make_hub(struct random_world *w, struct random_node *hub)
     RANDOM_FOR_EACH(w, a) {
         for (struct random_node *b = w->nodes; b < a; b++) {
             random_set_link(w, b, a,
-                     random_percent(w, a == hub || b == hub ? 90 : 35) ? RANDOM_DELIVER : cut);
+                            random_percent(w, a == hub || b == hub ? 90 : 35) ? RANDOM_DELIVER
+                                                                              : cut);
         }
     }
     w->now_us += RANDOM_ELECTION_US;

@@ -11,7 +11,7 @@ enum {
     STEPS_PER_NODE = 400,
     COMMITS_MAX = 40, /* A run that commits this much has too few faults to be worth more time. */
     UNCOMMITTED_MAX = 6,
-    WEIGHT_STEPS = 128, /* The lanes get new weights after this many steps. */
+    WEIGHT_STEPS = 128,    /* The lanes get new weights after this many steps. */
     MINORITY_PERCENT = 10, /* These runs begin with the opening of random_minority.h. */
     RECOVERY_TIMEOUTS = 100,
 };
@@ -42,13 +42,13 @@ static void start_world(struct random_world *w, const struct engine_ops *engine,
     w->chances.reorder = RANDOM_ONE_OF(w, 0, 0, 50);
     w->chances.group = RANDOM_ONE_OF(w, 0, 0, 30, 70);
     w->step_us = RANDOM_ONE_OF(w, 1, 1, 100, 1000);
-    random_say(
-        w,
-        "%u voters, pre_vote %d, check_quorum %d, quorum_connected %d, "
-        "inflight_max %u; the log keeps %zu bytes and %" PRIu64 " slots in memory",
-        o->members.count, o->pre_vote, o->check_quorum, o->quorum_connected,
-        o->inflight_max, model.memory_max, model.slots_max);
-    random_world_start(w, &model, o->members.count + (faults->reconfigures && random_percent(w, 40)));
+    random_say(w,
+               "%u voters, pre_vote %d, check_quorum %d, quorum_connected %d, "
+               "inflight_max %u; the log keeps %zu bytes and %" PRIu64 " slots in memory",
+               o->members.count, o->pre_vote, o->check_quorum, o->quorum_connected, o->inflight_max,
+               model.memory_max, model.slots_max);
+    random_world_start(w, &model,
+                       o->members.count + (faults->reconfigures && random_percent(w, 40)));
 }
 
 static void draw_weights(struct random_world *w, uint32_t spread)
