@@ -189,7 +189,8 @@ void raft_on_heartbeat(struct raft *r, const struct message *m)
     struct message *reply = raft_message(r, MSG_RAFT_HEARTBEAT_REPLY, m->from);
     reply->ctx = m->ctx;
     reply->pos = log_last_pos(r->base.log);
-    reply->last = u64_min(r->matched, log_stable(r->base.log)); /* durable already: R6 holds */
+    uint64_t matched = r->fetch.donor == 0 ? r->matched : 0; /* A fetch may cut in this turn. */
+    reply->last = u64_min(matched, log_stable(r->base.log)); /* durable already: R6 holds */
     engine_send_now(&r->base, reply);
     if (r->alive_at_us <= r->base.now_us + r->base.options.election_us / 8) {
         r->alive_at_us = r->base.now_us; /* while it is awake anyway */

@@ -514,6 +514,18 @@ TEST(test_raft_fetch_takes_only_a_log_that_is_still_newer)
     }
 }
 
+/* R6: the fetch may cut entry 2 before the reply to the heartbeat has left. */
+TEST(test_raft_heartbeat_reply_confirms_nothing_during_a_fetch)
+{
+    (void) begin_fetch();
+    append_during_fetch(1, false);
+    make_durable();
+    hear(2, RAFT_HEARTBEAT, .epoch = 4, .seen = 1 | 1 << 1);
+    assert_int_equal(sent(RAFT_HEARTBEAT_REPLY, 2)->last, 0);
+    say(2, RAFT_HEARTBEAT, .epoch = 4); /* A connected leader ends the fetch. */
+    assert_int_equal(sent(RAFT_HEARTBEAT_REPLY, 2)->last, 2);
+}
+
 /* R5: the donor has committed its own entry 3, which comes only with the next reply. */
 TEST(test_raft_fetch_commits_only_what_it_has_compared)
 {
