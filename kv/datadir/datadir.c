@@ -138,8 +138,8 @@ static int look_at_log(const char *dir, struct error *error)
 {
     const struct logstore_options options = {.read_only = true, .condemned = true};
     struct logstore *log = NULL;
-    if (logstore_open(store_by_name("segments"), node_dir_path(dir, "log").text, &options, &log,
-                      error) == ERR_VERSION) {
+    if (logstore_open_existing(node_dir_path(dir, "log").text, &options, &log, error) ==
+        ERR_VERSION) {
         return ERR_VERSION;
     }
     logstore_close(log);

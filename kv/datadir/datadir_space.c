@@ -11,6 +11,7 @@
 #include "kv/datadir/datadir.h"
 #include "kv/datadir/node_evidence.h"
 #include "kv/disk/store_dir.h"
+#include "kv/disk/store_kind.h"
 #include "net/address.h"
 
 enum {
@@ -88,8 +89,8 @@ void datadir_plan(struct datadir *d, const struct configuration *members)
 {
     const struct datadir_options *o = d->options;
     struct space_request *request = &d->request;
-    request->log_on_leveldb =
-        strcmp(o->log_store, "leveldb") == 0 || node_dir_has(d->path, "log/CURRENT");
+    const char *log = store_kind_at(node_dir_path(d->path, "log").text, o->log_store);
+    request->log_compacts = store_by_name(log)->needs_compaction_space;
     count_members(members, request);
     measure_disks(d->path, request);
     d->plan = plan_for(d);

@@ -23,6 +23,7 @@
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_fetch.h"
+#include "kv/disk/store_kind.h"
 #include "kv/state/rows.h"
 
 #define UNUSED_REMEDY                                                                              \
@@ -458,8 +459,8 @@ static int read_state(const struct node_data_options *o, struct node_data *data,
 static int open_existing(const struct node_data_options *o, struct node_data *data,
                          struct error *error)
 {
-    /* LevelDB rewrites files when it opens, while segments change only with a write. */
-    data->log_on_hold = !o->read_only && on_files(o->log_store, o->device) && has(o, "log/CURRENT");
+    data->log_on_hold = !o->read_only && on_files(o->log_store, o->device) &&
+                        store_of_log(node_dir_path(o->dir, "log").text)->open_rewrites_files;
     int err = open_log(o, (struct logstore_options){0}, data, error);
     if (err == ERR_NOT_FOUND) { /* its directory is there, and nothing in it */
         error_clear(error);

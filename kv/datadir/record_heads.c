@@ -13,6 +13,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "kv/datadir/node_dir.h"
+#include "kv/disk/store_kind.h"
 #include "kv/state/rows.h"
 
 #define OWNER_KEY "!"
@@ -52,7 +53,7 @@ static int open_store(struct record_heads *h, const struct store_batch *initial)
     h->current = false;
     memset(h->last, 0, sizeof h->last);
     h->last[0] = ROW_RECORD;
-    return store_open(store_by_name("leveldb"), h->path, &options, &h->store, NULL);
+    return store_open(store_of_states(), h->path, &options, &h->store, NULL);
 }
 
 static void create(struct record_heads *h, struct heads_source state)
@@ -94,7 +95,7 @@ void record_heads_drop(struct record_heads *h)
     h->flushed = JUDGE_AFTER;
     if (h->path != NULL) {
         /* What is left fails the checks of the next start. */
-        ERR_IGNORE(store_destroy(store_by_name("leveldb"), h->path, NULL, NULL));
+        ERR_IGNORE(store_destroy(store_of_states(), h->path, NULL, NULL));
     }
 }
 

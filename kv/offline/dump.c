@@ -13,6 +13,7 @@
 #include "consensus/consensus.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/log/logrow.h"
+#include "kv/disk/store_kind.h"
 #include "kv/disk/values/store_values.h"
 #include "kv/state/rows.h"
 #include "kv/state/state_show.h"
@@ -101,7 +102,8 @@ static int view_open(struct dump *d, struct rows_view *v, const char *path, uint
     };
     const size_t damages = map_size(&d->damages);
     *v = (struct rows_view){.path = path};
-    int err = store_open(store_by_name("leveldb"), path, &options, &v->store, d->error);
+    const struct store_ops *kind = values == NULL ? store_of_log(path) : store_of_states();
+    int err = store_open(kind, path, &options, &v->store, d->error);
     v->whole = map_size(&d->damages) == damages;
     if (err == OK && values != NULL) {
         struct store *rows = v->store;
@@ -327,8 +329,8 @@ static int count_snapshots(struct dump *d, uint64_t *ret_count)
 {
     const struct logstore_options options = {.condemned = true, .read_only = true};
     struct logstore *log = NULL;
-    int err = logstore_open(store_by_name("segments"), node_dir_path(d->o->dir, "log").text,
-                            &options, &log, d->error);
+    int err =
+        logstore_open_existing(node_dir_path(d->o->dir, "log").text, &options, &log, d->error);
     *ret_count = err == OK ? logstore_snapshots(log) : 0;
     logstore_close(log);
     return err;

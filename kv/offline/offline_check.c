@@ -9,6 +9,7 @@
 #include "base/text/shell.h"
 #include "base/text/text.h"
 #include "kv/disk/remedy.h"
+#include "kv/disk/store_kind.h"
 #include "kv/offline/offline.h"
 
 enum { TRIES_MAX = 10 }; /* beside a running node */
@@ -103,10 +104,11 @@ static int tell(struct datadir *d, enum look look, struct buf *report, struct er
 
 static int look_at(const char *dir, enum look look, struct buf *report, struct error *error)
 {
+    const struct store_ops *log = store_of_log(node_dir_path(dir, "log").text);
     const struct datadir_options options = {.path = dir,
                                             .heal = true,
-                                            .log_store = "segments",
-                                            .state_store = "leveldb"};
+                                            .log_store = log->name,
+                                            .state_store = store_of_states()->name};
     const struct replica_options replica = {.state.sessions_max = INT32_MAX};
     struct datadir *d = xmalloc(sizeof *d);
     datadir_init(d, &options, &replica);

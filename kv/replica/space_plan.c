@@ -40,7 +40,7 @@ static struct space_plan halved(const struct space_request *request, uint32_t ha
         plan.limits[i] = (request->defaults & (1U << i)) != 0 ? lowered : given;
     }
     plan.scaled = memcmp(plan.limits, request->limits, sizeof plan.limits) != 0;
-    uint64_t margin = plan.scaled && !request->log_on_leveldb
+    uint64_t margin = plan.scaled && !request->log_compacts
                           ? u64_max(LOG_MARGIN >> halvings, SEGMENTS_MARGIN)
                           : LOG_MARGIN;
     plan.log_margin = u64_max(plan.limits[SPACE_LOG_KEEP], margin);

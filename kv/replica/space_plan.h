@@ -25,7 +25,7 @@ struct space_request {
     uint32_t defaults;      /* bit i is set if limit i is a default, which the plan may lower */
     uint64_t request_bytes; /* the largest write, which SPACE_CALLS must still admit */
     uint64_t flush_bytes;   /* the size of a flush, which SPACE_UNWRITTEN must still admit */
-    bool log_on_leveldb;
+    bool log_compacts;      /* See store_ops.needs_compaction_space. */
     uint32_t members;       /* of the cluster; at least 1 */
     uint32_t local_members; /* the members that may share this disk, this node included */
     uint64_t capacity;      /* the free space of the data's disk plus what those members occupy */

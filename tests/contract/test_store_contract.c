@@ -11,9 +11,11 @@
 
 #include "base/assert.h"
 #include "base/enc.h"
+#include "base/hash/hash.h"
 #include "base/mem.h"
 #include "base/rng.h"
 #include "kv/disk/store.h"
+#include "kv/disk/store_kind.h"
 #include "lab/sim/disk.h"
 #include "lab/support/entries.h"
 #include "tests/support/test.h"
@@ -65,7 +67,7 @@ static int teardown(void **state)
 /* Whether its rows are there when it is opened again. */
 static bool keeps_rows(const struct test_store *t)
 {
-    return t->ops != store_by_name("memory");
+    return store_persists(t->ops);
 }
 
 static int write_batch(struct test_store *t)
@@ -111,6 +113,63 @@ TEST(test_store_missing_is_not_found)
     /* Asking did not make one. */
     assert_int_equal(test_store_try_open(t, false), ERR_NOT_FOUND);
     test_store_open(t, true);
+}
+
+static bool has_files(const struct test_store *t)
+{
+    return keeps_rows(t) && t->ops != &sim_store_ops && t->series == 0;
+}
+
+TEST(test_store_names_all_its_files)
+{
+    struct test_store *t = *state;
+    if (!has_files(t)) {
+        return;
+    }
+    test_store_open(t, true);
+    test_store_fill(t, 0, 3);
+    test_store_open(t, false);
+    assert_ptr_equal(store_found_at(t->path), t->ops);
+    assert_false(store_has_other_files(t->path));
+}
+
+static uint64_t files_hash(const char *dir)
+{
+    char path[TEMPDIR_PATH_MAX];
+    uint64_t hash = 0;
+    for (unsigned i = 0; tempdir_find(dir, NULL, "", i, path); i++) {
+        uint8_t block[4096];
+        FILE *f = fopen(path, "r");
+        hash = hash64_bytes(hash, bytes_str(path));
+        for (size_t size; (size = fread(block, 1, sizeof block, f)) > 0;) {
+            hash = hash64_bytes(hash, bytes_of(block, size));
+        }
+        fclose(f);
+    }
+    return hash;
+}
+
+TEST(test_store_read_only_is_shared_and_changes_no_file)
+{
+    struct test_store *t = *state;
+    const struct store_options options = {.read_only = true};
+    struct store *second = NULL;
+    if (!has_files(t)) {
+        return;
+    }
+    test_store_open(t, true);
+    put(t, "k", "v");
+    test_store_close(t);
+    const uint64_t before = files_hash(t->path);
+    assert_ok(store_open(t->ops, t->path, &options, &t->store, NULL));
+    assert_ok(store_open(t->ops, t->path, &options, &second, NULL));
+    assert_string_equal(get(t, "k"), "=v");
+    assert_int_equal(test_store_try_open(t, false), ERR_LOCKED);
+    store_close(second);
+    assert_int_equal(files_hash(t->path), before);
+    test_store_open(t, false);
+    test_store_close(t);
+    assert_true(t->ops->open_rewrites_files || files_hash(t->path) == before);
 }
 
 TEST(test_store_create_over_existing_is_refused)

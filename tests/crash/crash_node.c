@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "consensus/consensus.h"
 #include "kv/datadir/node_data.h"
+#include "kv/disk/store_kind.h"
 #include "tests/crash/crash_points.h"
 #include "tests/support/test_state.h"
 
@@ -32,10 +33,11 @@ int crash_node_open(const struct crash_target *t, const char *path, bool create,
     const struct node_data_options options = {
         .dir = path,
         .log_store = t->rows,
-        .state_store = t->rows,
-        .identity = &(struct identity){.node = 2, .engine = t->engine, .name = "crashes"},
+        .state_store = store_persists(t->rows) ? store_of_states() : t->rows,
+        .log_write_buffer = t->write_buffer_size,
+        .identity = &(struct identity) {.node = 2, .engine = t->engine, .name = "crashes"},
         .members = &members,
-        .machine = &(struct state_options){.sessions_max = 4},
+        .machine = &(struct state_options) {.sessions_max = 4},
         .create = create,
         .open_key = open_key,
     };

@@ -24,6 +24,7 @@
 #include "kv/disk/remedy.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"
+#include "kv/disk/store_kind.h"
 #include "net/tls/tls.h"
 #include "tests/crash/file_image.h"
 #include "lab/support/entries.h"
@@ -31,6 +32,7 @@
 #include "tests/support/test.h"
 #include "tests/support/dumped.h"
 #include "tests/support/test_state.h"
+#include "tests/support/test_store.h"
 
 enum {
     CASES_SHORT = 300,
@@ -115,17 +117,26 @@ static struct identity identity_of(const struct life *l, enum who who)
     return (struct identity){who == PEER ? 2 : 1, engines[l->seed % 3], "damage"};
 }
 
+static const struct store_ops *log_store_of(const struct life *l)
+{
+    uint32_t count = 1;
+    while (test_store_persistent(count) != NULL) {
+        count++;
+    }
+    return test_store_persistent((uint32_t) ((l->seed + 1) % count));
+}
+
 /* Segments have 8 KB. LevelDB never fills its buffer, because its thread would not obey the seed.
  */
 static int start(const struct life *l, enum who who, enum how how, struct node_data *ret_data)
 {
     const struct identity identity = identity_of(l, who);
-    bool segments = l->seed % 2 == 0;
+    const struct store_ops *log = log_store_of(l);
     const struct node_data_options options = {
         .dir = dir,
-        .log_store = store_by_name(segments ? "segments" : "leveldb"),
-        .state_store = store_by_name("leveldb"),
-        .log_write_buffer = segments ? 64 << 10 : 0,
+        .log_store = log,
+        .state_store = store_of_states(),
+        .log_write_buffer = log->needs_compaction_space ? 0 : 64 << 10,
         .identity = &identity,
         .members = &members,
         .machine = &machine,
@@ -565,7 +576,7 @@ static enum outcome judge(const struct life *l, const struct damage *d)
     expect(found_late || files_hash(dir) == files, "a refused start has changed a file");
     expect(!says("\n") && (names(d, d->path) || names(d, d->other)), "no file is named");
     expect(d->kind != FLIP || d->seems_torn || says("offset") || says("CURRENT") ||
-               says("SEGMENTS") || says("/key"),
+               says(log_store_of(l)->marker) || says("/key"),
            "no record is named");
     if (err == ERR_STATE_DAMAGED) { /* the server adds the remedy */
         files_set_aside = 0;

@@ -33,6 +33,16 @@ size_t test_store_head_size(struct bytes value)
     return u64_min(value.size, 8);
 }
 
+const struct store_ops *test_store_persistent(uint32_t i)
+{
+    for (uint32_t k = 0; store_at(k) != NULL; k++) {
+        if (store_persists(store_at(k)) && i-- == 0) {
+            return store_at(k);
+        }
+    }
+    return NULL;
+}
+
 struct test_store *test_store_new(const struct store_ops *ops)
 {
     return new_place(ops, &(struct sim_disk_options){.seed = 1, .buffer_bytes = 4096});

@@ -37,6 +37,9 @@ struct test_store {
 /* A store_options.head_size that gives every value a head of 8 bytes. */
 size_t test_store_head_size(struct bytes value);
 
+/* Returns the i-th store of the table that keeps its rows, or NULL after the last. */
+const struct store_ops *test_store_persistent(uint32_t i);
+
 /* Makes a place for a store, and no store yet. */
 struct test_store *test_store_new(const struct store_ops *ops);
 void test_store_free(struct test_store *t);

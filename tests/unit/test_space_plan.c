@@ -67,7 +67,7 @@ TEST(test_space_plan_fits_the_log_to_its_own_disk)
 TEST(test_space_plan_keeps_the_margin_of_a_log_on_leveldb)
 {
     struct space_request request = by_default(1, 256 * MIB);
-    request.log_on_leveldb = true;
+    request.log_compacts = true;
     assert_int_equal(space_plan_make(&request).log_margin, 64 * MIB);
     assert_true(demand(&request) <= 128 * MIB);
 }

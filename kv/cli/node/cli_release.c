@@ -75,8 +75,8 @@ static int run_release(struct cli *cli, const struct cli_args *args)
     const struct logstore_options options = {.condemned = true, .read_only = !accepted};
     struct logstore *log = NULL;
     if (node_dir_stopped(dir, &cli->failure) != OK ||
-        logstore_open(store_by_name("segments"), node_dir_path(dir, "log").text, &options, &log,
-                      &cli->failure) != OK) {
+        logstore_open_existing(node_dir_path(dir, "log").text, &options, &log, &cli->failure) !=
+            OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
     int code = release(cli, dir, log, accepted);

@@ -197,9 +197,9 @@ static void review_settings(struct review *r)
         {count > 2 && count % 2 == 0, FINDING_WARNING,
          "an even number of members tolerates no more failures than one member fewer; list an odd "
          "number"},
-        {strcmp(c->storage.log, "memory") == 0, FINDING_PROBLEM,
+        {!store_persists(store_by_name(c->storage.log)), FINDING_PROBLEM,
          "storage.log is memory, so a node that stops loses acknowledged writes; delete that line"},
-        {strcmp(c->storage.state, "memory") == 0, FINDING_PROBLEM,
+        {!store_persists(store_by_name(c->storage.state)), FINDING_PROBLEM,
          "storage.state is memory, so a node that stops loses its keys; delete that line"},
         {!c->storage.reserve, FINDING_WARNING,
          "storage.reserve is false, so all nodes may fill their disks and stop together; delete "

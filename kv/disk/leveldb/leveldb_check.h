@@ -144,4 +144,8 @@ MUST_USE int leveldb_scrub(const struct store_dir *dir, struct leveldb_scrub *pa
 /* Writes an empty database into the empty directory `dir`, without a sync. False: see errno. */
 MUST_USE bool leveldb_found(int dir);
 
+/* The store and its reader share these values of store_ops.marker and store_ops.files. */
+#define LEVELDB_MARKER "CURRENT"
+extern const char *const leveldb_files[];
+
 #endif

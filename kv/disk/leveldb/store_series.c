@@ -268,7 +268,7 @@ static bool has_rows(const char *path, struct store_options options)
     bool found = false;
     options.create = false;
     options.salvage.damage = NULL;
-    if (store_open(&store_leveldb_ops, path, &options, &part, NULL) == OK &&
+    if (store_leveldb_ops.open(path, &options, &part, NULL) == OK &&
         store_iter_new(part, &it) == OK) {
         store_iter_seek(it, bytes_str(""));
         found = store_iter_valid(it);
@@ -288,11 +288,11 @@ static int series_open(struct store_series *s, const char *path, struct store_op
     if (options.create && options.read_only) {
         s->base.leftovers = s->base.leftovers || has_rows(inner.text, options);
         options.read_only = false;
-        return store_open(&store_memory_ops, inner.text, &options, &s->parts[SERIES], error);
+        return store_memory_ops.open(inner.text, &options, &s->parts[SERIES], error);
     }
     int rc = options.create ? store_destroy(&store_leveldb_ops, inner.text, NULL, error) : OK;
     if (rc == OK) {
-        rc = store_open(&store_leveldb_ops, inner.text, &options, &s->parts[SERIES], error);
+        rc = store_leveldb_ops.open(inner.text, &options, &s->parts[SERIES], error);
     }
     return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc;
 }
@@ -328,13 +328,6 @@ static void store_series_close(struct store *base)
     free(s);
 }
 
-struct store_series_path store_series_path(const char *path)
-{
-    struct store_series_path inner;
-    (void) snprintf(inner.text, sizeof inner.text, "%s/series", path); /* no path is that long */
-    return inner;
-}
-
 int store_series_open(const char *path, const struct store_options *options,
                       struct store **ret_store, struct error *error)
 {
@@ -351,7 +344,7 @@ int store_series_open(const char *path, const struct store_options *options,
     s->batches[MAIN] = store_batch_new();
     s->batches[SERIES] = store_batch_new();
     s->listed = store_batch_new();
-    int rc = store_open(&store_leveldb_ops, path, &plain, &s->parts[MAIN], error);
+    int rc = store_leveldb_ops.open(path, &plain, &s->parts[MAIN], error);
     rc = rc == OK ? explained(s, path, ledger_read(s, path), error) : rc;
     rc = rc == OK ? series_open(s, path, plain, error) : rc;
     rc = rc == OK ? explained(s, path, recover(s), error) : rc;

@@ -20,6 +20,7 @@
 #include "consensus/consensus.h"
 #include "kv/disk/log/logstore_internal.h"
 #include "kv/disk/store_defaults.h"
+#include "kv/disk/store_kind.h"
 
 enum {
     CACHE_SIZE = 8 << 20, /* hardly anything is read twice */
@@ -131,6 +132,12 @@ int logstore_open(const struct store_ops *rows, const char *path,
     }
     *ret_store = s;
     return OK;
+}
+
+int logstore_open_existing(const char *path, const struct logstore_options *options,
+                           struct logstore **ret_store, struct error *error)
+{
+    return logstore_open(store_of_log(path), path, options, ret_store, error);
 }
 
 void logstore_close(struct logstore *s)

@@ -104,6 +104,10 @@ MUST_USE int logstore_open(const struct store_ops *rows, const char *path,
                            const struct logstore_options *options, struct logstore **ret_store,
                            struct error *error);
 
+/* Works like logstore_open, on whatever store the directory holds. */
+MUST_USE int logstore_open_existing(const char *path, const struct logstore_options *options,
+                                    struct logstore **ret_store, struct error *error);
+
 /* Closes and frees. NULL is legal. */
 void logstore_close(struct logstore *s);
 

@@ -8,6 +8,7 @@
 #include "consensus/consensus.h"
 #include "kv/disk/log/logstore_internal.h"
 #include "kv/disk/store_internal.h"
+#include "kv/disk/store_kind.h"
 
 static void ignore_damage(void *ctx, const char *cause)
 {
@@ -44,7 +45,7 @@ static int add_rows(struct store *store, uint64_t trimmed, struct store_batch *b
 static int open_remains(const char *path, struct store **ret_store, struct error *error)
 {
     const struct store_options options = {.read_only = true, .salvage.damage = ignore_damage};
-    return store_open(&store_segments_ops, path, &options, ret_store, error);
+    return store_open(store_of_log(path), path, &options, ret_store, error);
 }
 
 static bool get_row(struct store *store, enum logrow_tag tag, uint64_t index, struct buf *ret_row)

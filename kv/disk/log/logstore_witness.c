@@ -48,7 +48,8 @@ int logstore_tell_witness(struct logstore *s)
 
 static int explained(struct logstore *s, int rc, struct error *error)
 {
-    return STORE_FAIL_ERRNO(error, rc, logstore_last_errno(s), "%s", logstore_last_error(s));
+    return STORE_FAIL_ERRNO(error, rc, store_last_errno(s->store), "%s",
+                            store_last_error(s->store));
 }
 
 int logstore_witness(struct logstore *s, const char *path, const struct node_key *key,
