@@ -95,9 +95,7 @@ int datadir_recover_log(const char *dir, struct logstore *log, uint64_t from,
     if (err != OK || !node_dir_has(dir, "written")) {
         return err;
     }
-    const uint32_t id = ret_recovery->welcome.id;
-    struct node_key key =
-        logstore_own_key(ret_recovery, id != 0 ? id : logstore_identity(log)->node);
+    struct node_key key = logstore_read_own_key(log);
     if (node_key_none(&key)) {
         struct tls_identity *file = NULL;
         ERR_IGNORE(datadir_peek_key((void *) &file, node_dir_path(dir, "key").text, false, &key,

@@ -318,6 +318,22 @@ out:
     return err;
 }
 
+bool node_data_is_damaged(const char *path)
+{
+    const struct store_options options = {.series = ROW_RECORD,
+                                          .head_size = row_record_head_size,
+                                          .read_only = true};
+    const struct node_data_options o = {
+        .machine = &(struct state_options) {.sessions_max = UINT32_MAX},
+        .reads_values = true,
+    };
+    struct node_data data = {.state_path = xstrdup(path)};
+    int err = store_open(store_of_states(), path, &options, &data.state, NULL);
+    err = err != OK ? err : restore_rows(&o, &data, NULL);
+    node_data_close(&data);
+    return err == ERR_CORRUPT;
+}
+
 static void open_heads(const struct node_data_options *o, struct node_data *data)
 {
     if (o->device == NULL && !o->read_only && store_persists(o->state_store)) {

@@ -153,6 +153,9 @@ MUST_USE int node_data_own(const struct node_data *data, const char *path, struc
 /* Whether the state at this path is marked as that of a node with another key. */
 bool node_data_is_foreign(const char *path, const struct node_key *key);
 
+/* Reads the whole state at this path, changes no file, and returns whether it has met damage. */
+bool node_data_is_damaged(const char *path);
+
 /* Makes a directory and its missing parents, durably. `error` gets one line. Errors: ERR_NO_SPACE,
  * ERR_IO. */
 MUST_USE int node_data_make_dirs(const char *dir, struct error *error);

@@ -132,6 +132,7 @@ static int judge(const struct merge *m)
     struct repair *r = m->repair;
     struct configuration known;
     struct membership voters;
+    uint32_t verified = 0;
     for (uint32_t i = 0; i < m->count; i++) {
         const struct survivor *s = &m->survivors[i];
         int err = admit(m, i);
@@ -139,15 +140,17 @@ static int judge(const struct merge *m)
             r->culprit = i;
             return err;
         }
-        r->voters_left +=
+        const bool votes =
             configuration_votes(&r->last, survivor_id(s)) && !s->log.condemned && !s->damaged;
+        r->voters_left += votes;
+        verified += votes && !s->unverified;
         uint64_t hash = hash64_mix(s->log.configuration.cluster_id, survivor_id(s));
         hash = hash64_mix(hash64_mix(hash, s->log.written), survivor_chosen(s));
         hash = s->damaged ? hash64_mix(hash, s->log.entries_count) : hash;
         r->id += hash64_mix(hash, i == 0); /* the others may come in any order */
     }
     configuration_voters(&r->last, &voters);
-    if (r->voters_left > voters.count / 2) {
+    if (verified > voters.count / 2) {
         return ERR_ROOM;
     }
     configuration_known(heir, &known);

@@ -33,6 +33,8 @@ struct survivor {
     /* The log is what was left of a damaged one, and is trimmed up to `applied`. Each entry after
      * that may be missing, or be one that was replaced. Such a node is no part of a quorum. */
     bool damaged;
+    /* Nothing shows whether the log has lost its end, so it cannot prove that a quorum is left. */
+    bool unverified;
 };
 
 /* Its id in the cluster, and up to where it knows its entries to be chosen. */

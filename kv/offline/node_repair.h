@@ -22,6 +22,8 @@ struct node_repair {
     uint64_t revision; /* of the heir, as far as its state or its founders' table tells */
 
     struct survivor survivors[NODES_MAX];
+    /* A copy whose log and state are both damaged had applied up to here. For others it is 0. */
+    uint64_t lost_states[NODES_MAX];
     struct node_card card; /* the heir's, as the key */
     struct tls_identity *key;
     struct logstore *salvaged; /* what is left of the heir's log, if that is damaged; else NULL */

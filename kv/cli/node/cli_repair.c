@@ -45,6 +45,16 @@ static void tell_members(struct cli *cli, const struct node_repair *n)
         cli_print(cli, "member %u %s: entries up to %" PRIu64 ", chosen up to %" PRIu64 "%s\n",
                   survivor_id(s), i == 0 ? "goes on alone" : "gives its log", s->log.last,
                   survivor_chosen(s), s->damaged ? "; its log is damaged" : "");
+        if (n->lost_states[i] > 0) {
+            cli_print(cli, "  its state had reached index %" PRIu64 ", but is damaged too\n",
+                      n->lost_states[i]);
+        } else if (s->unverified && !s->damaged) {
+            cli_print(cli, "  it has no valid file 'written', so its log may have lost its end\n");
+        }
+    }
+    if (n->repair.voters_left > voters.count / 2) {
+        cli_print(cli,
+                  "The survivors may still be a quorum. Try to start them before you repair.\n");
     }
     for (uint64_t rest = lost; rest != 0; rest &= rest - 1) {
         cli_print(cli, "member %u is given up\n", last->members.ids[__builtin_ctzll(rest)]);

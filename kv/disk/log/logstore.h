@@ -134,6 +134,12 @@ uint16_t logstore_format(const struct logstore *s);
 MUST_USE int logstore_witness(struct logstore *s, const char *path, const struct node_key *key,
                               struct error *error);
 
+/* Whether logstore_witness has found a valid file, and the log has every write that it counts. */
+bool logstore_end_verified(const struct logstore *s);
+
+/* Works like logstore_own_key, without a recovery. After an error, it returns no key. */
+struct node_key logstore_read_own_key(struct logstore *s);
+
 /* Counts this start of the node, durably, and returns the count (from 1). Messages to an earlier
  * life are recognised by it. Errors: ERR_NO_SPACE, ERR_IO (fatal both). */
 MUST_USE int logstore_bump_incarnation(struct logstore *s, uint64_t *ret_incarnation);

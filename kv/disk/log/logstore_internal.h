@@ -41,6 +41,7 @@ struct logstore {
     char *witness;  /* its path; NULL: there is none, and the next two mean nothing */
     int witness_fd;
     uint32_t witness_seed;
+    bool end_verified; /* See logstore_end_verified. */
 };
 
 /* Tells the witness where the log is. Errors: as logstore_write. */

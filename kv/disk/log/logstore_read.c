@@ -249,6 +249,17 @@ static int load_configuration(struct logstore *s, struct logstore_recovery *r, s
     return rc;
 }
 
+struct node_key logstore_read_own_key(struct logstore *s)
+{
+    struct logstore_recovery r = {0};
+    struct node_key key = {{0}};
+    if (load_configuration(s, &r, NULL) == OK) {
+        key = logstore_own_key(&r, r.welcome.id != 0 ? r.welcome.id : s->identity.node);
+    }
+    logstore_recovery_release(&r);
+    return key;
+}
+
 /* ---- scanning ---- */
 
 static void scan_seek(struct store_iter *it, enum logrow_tag tag, uint64_t index)

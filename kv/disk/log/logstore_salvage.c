@@ -97,7 +97,49 @@ static void borrow_rows(struct logstore *log, struct store *donor, const struct 
     buf_release(&row);
 }
 
-static int borrow(struct logstore *log, const struct logstore_salvage_options *options)
+static uint64_t cluster_of(struct store *store, struct buf *row)
+{
+    struct configuration table;
+    return get_table(store, row) && logrow_get_configuration(buf_bytes(row), &table) == OK
+               ? table.cluster_id
+               : 0;
+}
+
+/* Whether a state of the same cluster must have passed this stop-sign. A forced one begins another
+ * history, which the state may not belong to. */
+static bool was_passed(uint64_t number, struct bytes row, uint64_t applied)
+{
+    struct stop_sign sign;
+    struct configuration next;
+    if (logrow_get_stop_sign(number, row, &sign) != OK) {
+        return false;
+    }
+    stop_sign_configuration(&sign, &next);
+    const bool passed = sign.index <= applied && !configuration_forced(&next);
+    value_unref(sign.value);
+    return passed;
+}
+
+static void borrow_signs(struct logstore *log, struct store *donor, uint64_t applied)
+{
+    struct buf row;
+    buf_init(&row, LOGROW_WELCOME_SIZE_MAX);
+    const bool related = cluster_of(log->store, &row) == cluster_of(donor, &row);
+    for (uint64_t number = 1; related; number++) {
+        if (get_row(log->store, LOGROW_STOP_SIGN, number, &row)) {
+            continue;
+        }
+        if (!get_row(donor, LOGROW_STOP_SIGN, number, &row) ||
+            !was_passed(number, buf_bytes(&row), applied)) {
+            break;
+        }
+        put_row(log, LOGROW_STOP_SIGN, number, buf_bytes(&row));
+    }
+    buf_release(&row);
+}
+
+int logstore_salvage_borrow(struct logstore *log, const struct logstore_salvage_options *options,
+                            uint64_t applied)
 {
     struct error ignored = {0};
     int err = OK;
@@ -107,6 +149,7 @@ static int borrow(struct logstore *log, const struct logstore_salvage_options *o
         if (open_remains(options->donors[i], &donor, &ignored) == OK) {
             store_batch_clear(log->batch);
             borrow_rows(log, donor, options->identity);
+            borrow_signs(log, donor, applied);
             err = store_write(log->store, log->batch, true);
         }
         store_close(donor);
@@ -152,7 +195,7 @@ int logstore_salvage(const char *path, const struct logstore_salvage_options *op
     int err = logstore_open(&store_memory_ops, path,
                             &(struct logstore_options) {.create = &placeholder}, &log, error);
     err = err != OK ? err : take_remains(log, error);
-    err = err != OK ? err : borrow(log, options);
+    err = err != OK ? err : logstore_salvage_borrow(log, options, 0);
     err = err != OK ? err : logstore_load(log, true, error);
     err = err != OK ? err : check_table(log, error);
     if (err != OK) {

@@ -27,6 +27,12 @@ struct logstore_salvage_options {
 MUST_USE int logstore_salvage(const char *path, const struct logstore_salvage_options *options,
                               struct logstore **ret_log, struct error *error);
 
+/* Takes from the donors what the log has lost, including later stop-signs up to the index that its
+ * node's state has applied. Errors: those of store_write. */
+MUST_USE int logstore_salvage_borrow(struct logstore *log,
+                                     const struct logstore_salvage_options *options,
+                                     uint64_t applied);
+
 /* Trims a salvaged log up to the index that its node's state has applied, which may be after its
  * last entry. Errors: those of logstore_recover. */
 MUST_USE int logstore_salvage_trim(struct logstore *log, uint64_t applied, struct error *error);

@@ -79,7 +79,13 @@ int logstore_witness(struct logstore *s, const char *path, const struct node_key
         s->forgotten = epoch_configuration(enc_get_u64(bytes + 20));
         return logstore_stale(s, seen, error);
     }
+    s->end_verified = true;
     s->incarnation =
         u64_max(s->incarnation, enc_get_u64(bytes + 12)); /* a start promises nothing */
     return OK;
+}
+
+bool logstore_end_verified(const struct logstore *s)
+{
+    return s->end_verified;
 }
