@@ -39,6 +39,9 @@ static inline bool refusal_begins(const char *text, const char *beginning)
 #define REFUSAL_MEMORY "memory is full"
 #define REFUSAL_LARGE_DELETE REFUSAL_OWN "a node lacks the memory to change this many keys at once"
 
+/* How Status begins to name damage in the log. */
+#define REFUSAL_LOG_DAMAGED "the log is damaged: "
+
 /* How the log, the probes and Status begin to say that writes wait and nothing moves. */
 #define REFUSAL_STUCK "writes are stuck"
 

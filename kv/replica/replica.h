@@ -501,6 +501,7 @@ struct disk_status {
     uint64_t state_wait_us; /* of a flush, or of a read that applying waits for */
     const char *hangs;      /* which disk does: "log" or "state"; NULL: none */
     bool refusing;          /* calls get ERR_DISK_HANGS */
+    bool log_deleted;       /* See replica_log_deleted. */
     bool may_mend; /* the cluster can do without what is damaged here: the pump ends this life */
 };
 

@@ -16,6 +16,9 @@ struct replica;
 void replica_fetch_failed(struct replica *r, uint64_t fetch_id);
 /* The driver keeps the flush, and calls replica_state_flushed only when the run ends. */
 void replica_flush_failed(struct replica *r);
+/* The log's files are gone, so no write can become durable, and the driver reports none as stored
+ * any more. That holds back all votes and acknowledgments. New writes get ERR_UNREADABLE. */
+void replica_log_deleted(struct replica *r);
 
 /* Returns a number other than 0 while a node waits for a scrub of this node's log and state. */
 uint64_t replica_scrub_wanted(const struct replica *r);

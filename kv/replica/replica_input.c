@@ -33,6 +33,9 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     if (args->session != 0 && ((args->session & SESSION_CLIENT_BIT) == 0 || args->sequence == 0)) {
         return ERR_INVALID; /* sessions without the top bit are those of nodes */
     }
+    if (r->disk.status.log_deleted) {
+        return ERR_UNREADABLE;
+    }
     int err = admit_request(r, args->call, args->request.size, args->admission);
     if (err != OK) {
         return err;
@@ -282,6 +285,11 @@ void replica_memory_measured(struct replica *r, uint64_t resident_bytes)
 void replica_disk_measured(struct replica *r, const struct disk_measure *disk)
 {
     space_monitor_measured(&r->space, disk);
+}
+
+void replica_log_deleted(struct replica *r)
+{
+    r->disk.status.log_deleted = true;
 }
 
 void replica_disk_damaged(struct replica *r, uint8_t damage)

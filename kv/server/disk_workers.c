@@ -27,6 +27,8 @@ enum {
     /* snapshot_job.h, and one of each kind behind JOB_SNAPSHOT */
     SNAPSHOT_QUEUE_MAX = NODES_MAX + 2 * VIEWS_MAX + 6,
     MEASURE_INTERVAL_US = 1000 * 1000,
+    LOG_LOST_MAX = 256 * 1024 * 1024,
+    LOG_LOST_OVERHEAD = 1024, /* This stands for the messages that wait for one write. */
     LOAD_BYTES_MAX = 16 * 1024 * 1024,
 };
 
@@ -72,6 +74,10 @@ struct disk_job {
     struct scrub_step *step;     /* SCRUB */
     const char *dir;             /* SIZE, SNAPSHOT, CARD */
     struct evidence_owner owner; /* SIZE, SNAPSHOT */
+
+    const struct deletion_watch *deletions;
+    bool log_gone; /* SIZE; WRITE and TRIM after an error */
+    bool all_gone; /* SIZE */
 };
 
 static struct disk_job *job_new(enum job_kind kind)
@@ -122,6 +128,7 @@ static void log_run(void *state, struct list *jobs)
             err = count > 0 ? logstore_write(pace->log, writes, count)
                             : logstore_trim(pace->log, job->trim);
             job->sync_us = count > 0 ? u64_max(server_now_us() - began_us, 1) : 0;
+            job->log_gone = err != OK && deletion_watch_log_gone(job->deletions);
         }
         for (uint32_t i = 0; i < (count > 0 ? count : 1); i++) {
             job_of(node)->err = err;
@@ -130,11 +137,26 @@ static void log_run(void *state, struct list *jobs)
     }
 }
 
+/* The replica keeps every write that is not durable. If the others go on, and this node cannot heal
+ * in time, it has to stop before its memory is full. */
+static void lose_write(struct disk_workers *w, const struct log_write *write)
+{
+    const uint64_t bytes = write == NULL ? 0 : write->bytes;
+    w->log_queued -= bytes;
+    w->log_lost += bytes + LOG_LOST_OVERHEAD;
+    scrubber_log_deleted(w->scrubber);
+    if (w->log_lost > LOG_LOST_MAX) {
+        scrubber_fail_if_damaged(w->scrubber);
+    }
+}
+
 static void log_done(void *ctx, struct job *base)
 {
     struct disk_workers *w = ctx;
     struct disk_job *job = container_of(base, struct disk_job, job);
-    if (job->err != OK) {
+    if (job->log_gone || w->scrubber->log_deleted) {
+        lose_write(w, job->write);
+    } else if (job->err != OK) {
         struct error *error = server_fail(
             w->context, job->err, "log database in %s: write failed: %s: %s", w->context->dir->path,
             err_text(job->err), logstore_last_error(w->context->dir->data.log));
@@ -299,6 +321,8 @@ static void measure(const struct node_data *data, struct disk_job *job)
         stat(dir, &top) == 0 && stat(log_path.text, &log) == 0 && top.st_dev != log.st_dev;
     disk->log_free = disk->log_apart ? node_dir_free(log_path.text) : 0;
     disk->evidence = node_evidence_size(dir, &job->owner);
+    job->log_gone = deletion_watch_log_gone(job->deletions);
+    job->all_gone = deletion_watch_all_gone(job->deletions);
 }
 
 /* This thread replaces the state database, so it also measures and scrubs it. The replica keeps
@@ -343,6 +367,16 @@ static void defragment_note(struct disk_workers *w, const struct disk_job *job)
     }
 }
 
+/* `synod cluster down` finds a node by its directory, so nothing could stop one that has none. */
+static void note_deletions(struct disk_workers *w, const struct disk_job *job)
+{
+    if (job->all_gone && w->context->options->local_cluster != NULL) {
+        server_fail(w->context, ERR_IO, "data directory %s was deleted", job->dir);
+    } else if (job->log_gone) {
+        scrubber_log_deleted(w->scrubber);
+    }
+}
+
 static void snapshot_done(void *ctx, struct job *base)
 {
     struct disk_workers *w = ctx;
@@ -357,6 +391,7 @@ static void snapshot_done(void *ctx, struct job *base)
         job->disk.log_missed = w->log_missed;
         replica_disk_measured(w->context->replica, &job->disk);
         w->measure_pending = false;
+        note_deletions(w, job);
     } else if (job->kind == JOB_SCRUB) {
         scrubber_end_step(w->scrubber);
     } else if (job->kind == JOB_CARD) {
@@ -409,7 +444,8 @@ int disk_workers_start(struct disk_workers *w, struct server_context *context,
     w->context = context;
     w->scrubber = scrubber;
     w->state_size = store_disk_size(data->state);
-    int err = log_reclaimer_start(&w->reclaimer, context, error);
+    int err = deletion_watch_new(context->dir->path, &w->deletions, error);
+    err = err != OK ? err : log_reclaimer_start(&w->reclaimer, context, error);
     for (size_t i = 0; i < ARRAY_SIZE(workers) && err == OK; i++) {
         err = worker_new(context->loop, &workers[i].options, workers[i].worker, error);
     }
@@ -425,6 +461,8 @@ void disk_workers_stop(struct disk_workers *w)
         worker_close(*all[i]);
         *all[i] = NULL;
     }
+    deletion_watch_free(w->deletions);
+    w->deletions = NULL;
     if (w->failed_flush != NULL) {
         replica_state_flushed(w->context->replica, w->failed_flush, ERR_STATE_DAMAGED);
         w->failed_flush = NULL;
@@ -455,6 +493,7 @@ static void submit(struct disk_workers *w, struct worker *worker, struct disk_jo
             (struct evidence_owner) {.key = w->context->dir->data.key,
                                      .repair = replica_members(w->context->replica)->repair};
     }
+    job->deletions = w->deletions;
     int err = worker_submit(worker, &job->job);
     if (err != OK) {
         server_fail(w->context, ERR_IO, "the disk of %s is stuck: a queue of %u jobs is full",

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "kv/datadir/damaged_keys.h"
+#include "kv/datadir/deletion_watch.h"
 #include "kv/server/log_reclaimer.h"
 #include "kv/server/scrubber.h"
 #include "kv/server/threads/worker_pool.h"
@@ -28,6 +29,8 @@ struct disk_workers {
     struct worker *defragment;
     struct log_reclaimer reclaimer;
     struct damaged_keys damaged_keys;
+    struct deletion_watch *deletions;
+    uint64_t log_lost;    /* The writes to a deleted log hold about this many bytes of memory. */
     bool card_pending;    /* a write of the member file is in flight */
     bool defragmented;    /* A defragmentation has ended since the last flush began. */
     bool measure_pending; /* a measurement of the disks is in flight */

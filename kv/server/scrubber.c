@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "kv/disk/remedy.h"
 #include "kv/replica/replica_damage.h"
+#include "proto/refusal.h"
 
 enum { PART_FILES, PART_LOG, PART_STATE, PARTS };
 enum { SECOND_US = 1000 * 1000, SOON_US = 60 * SECOND_US };
@@ -134,7 +135,9 @@ static void note_damage(struct scrubber *c, uint8_t part, const char *cause)
     } else if (cause[0] == '\0' && damage[0] != '\0') {
         DIAG_INFO("the damaged file is no longer in use");
     }
-    (void) snprintf(damage, REASON_SIZE, "%.*s", REASON_SIZE - 1, cause);
+    (void) snprintf(damage, REASON_SIZE, "%s%.*s",
+                    part == PART_LOG && cause[0] != '\0' ? REFUSAL_LOG_DAMAGED : "",
+                    (int) (REASON_SIZE - sizeof REFUSAL_LOG_DAMAGED), cause);
     /* A node that will wait for a person takes its log away, too. */
     bool stays_away = damage_of(c) != 0 && !c->rebuilds;
     replica_disk_damaged(c->context->replica, damage_of(c) | (stays_away ? DAMAGE_LOG : 0));
@@ -149,6 +152,25 @@ void scrubber_job_failed(struct scrubber *c, const char *job)
               cause[0] != '\0' ? cause : "rows are damaged or missing");
     c->job_failed = true;
     note_damage(c, PART_STATE, error.cause);
+}
+
+void scrubber_log_deleted(struct scrubber *c)
+{
+    const char *dir = c->context->dir->path;
+    if (c->log_deleted) {
+        return;
+    }
+    c->log_deleted = true;
+    (void) snprintf(c->damage[0], REASON_SIZE, REFUSAL_LOG_DAMAGED "%s/log was deleted", dir);
+    DIAG_ERROR("%s/log was deleted, so this node no longer votes or acknowledges writes; unless "
+               "the other nodes are sound, do not restart it, and try to take a backup: synod "
+               "snapshot save FILE --endpoints THIS_NODE",
+               dir);
+    replica_disk_damaged(c->context->replica, damage_of(c));
+    replica_log_deleted(c->context->replica);
+    if (!c->stepping) { /* Healing needs the small files, which a round rewrites first. */
+        c->due_us = server_now_us();
+    }
 }
 
 void scrubber_state_replaced(struct scrubber *c)
@@ -167,7 +189,8 @@ static void end_part(struct scrubber *c)
         DIAG_WARN("the scrubber postponed a part to its next round: %s",
                   error_line(&c->step.error).text);
         c->postponed = c->postponed || c->part != PART_FILES;
-    } else if (c->part == PART_LOG || (c->part == PART_STATE && !c->job_failed)) {
+    } else if ((c->part == PART_LOG && !c->log_deleted) ||
+               (c->part == PART_STATE && !c->job_failed)) {
         note_damage(c, c->part, c->step.err == OK ? "" : c->step.error.cause);
     }
     c->part = (uint8_t) ((c->part + 1) % PARTS);

@@ -41,6 +41,7 @@ struct scrubber {
     bool hurries;    /* A node waits for a round. */
     uint64_t wanted; /* What replica_scrub_wanted said when this round began. */
     bool postponed;  /* This round could not read the log or the state. */
+    bool log_deleted; /* Only a restart clears this. */
     struct scrub_step step;
 };
 
@@ -61,6 +62,9 @@ void scrubber_end_step(struct scrubber *c);
 
 /* Notes that a "read" or "write" of the state has met damage, and tells the replica. */
 void scrubber_job_failed(struct scrubber *c, const char *job);
+
+/* Notes that the log has been deleted, and tells the replica. */
+void scrubber_log_deleted(struct scrubber *c);
 
 /* Forgets the damage of a state that a snapshot has replaced. */
 void scrubber_state_replaced(struct scrubber *c);

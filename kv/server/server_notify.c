@@ -70,6 +70,7 @@ static bool describe(struct server *s, char words[WORDS_SIZE])
     uint32_t leader = status.consensus.leader;
     bool heard = status.begun && api_serving(s->api);
     const char *trouble = !status.begun ? before_begun[replica_phase(s->context.replica)]
+                          : status.disk.log_deleted   ? "the log of this node was deleted"
                           : status.disk.hangs != NULL ? "the disk of this node hangs"
                           : status.refusing ? "the state of this node differs from that of another"
                           : status.snapshot_from != 0 ? "catching up from a snapshot"

@@ -280,7 +280,7 @@ static void log_alarm(const struct alarm *a)
 
 static void log_hang(struct status_log *l, const struct disk_status *disk)
 {
-    if (disk->hangs != NULL && !l->hangs) {
+    if (disk->hangs != NULL && !l->hangs && !disk->log_deleted) {
         DIAG_WARN("the disk of the %s in %s hangs: a job has waited for more than "
                   "timing.disk_stuck_ms; if another voter has a better disk, this node does not "
                   "lead; check the disk and the kernel log",

@@ -32,6 +32,9 @@ const char *api_unhealthy(const struct api *a)
     if (replica_phase(api_replica(a)) == FORMATION_WAITING) {
         return REFUSAL_WAITING;
     }
+    if (status.disk.log_deleted) {
+        return "the log of this node was deleted";
+    }
     if (status.disk.hangs != NULL) {
         return "the disk of this node hangs";
     }

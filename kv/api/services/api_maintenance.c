@@ -30,7 +30,7 @@ static void add_errors(struct api *a, const struct replica_status *status, const
     if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
         errors[response->n_errors++] = REFUSAL_NO_LEADER;
     }
-    if (status->disk.hangs != NULL) {
+    if (status->disk.hangs != NULL && !status->disk.log_deleted) {
         uint64_t us = u64_max(status->disk.log_wait_us, status->disk.state_wait_us);
         errors[response->n_errors++] =
             text_in(api_arena(a), "the disk of the %s hangs (%" PRIu64 " s)", status->disk.hangs,

@@ -55,7 +55,8 @@ static void watch_waits(struct disk_monitor *d)
     d->status = (struct disk_status) {.log_wait_us = verdict.write_wait_us,
                                       .state_wait_us = state_us,
                                       .hangs = hangs ? disk : NULL,
-                                      .refusing = refusing};
+                                      .refusing = refusing,
+                                      .log_deleted = d->status.log_deleted};
 }
 
 /* Whether the peers can replace what is damaged here. A node that gives up its log loses its vote,
