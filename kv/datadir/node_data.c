@@ -650,15 +650,18 @@ static int judge_state(const struct node_data_options *o, struct node_data *data
     return o->set_aside != NULL ? OK : FAIL(error, ERR_STATE_DAMAGED, "%s", data->damage);
 }
 
+/* The entries are read again only if the log has changed, or if an empty state will need others. */
 static int reopen_log(const struct node_data_options *o, struct node_data *data,
                       struct error *error)
 {
-    logstore_recovery_release(&data->recovery);
     logstore_close(data->log);
     data->log = NULL;
     data->log_on_hold = false;
     int err = open_log(o, (struct logstore_options) {0}, data, error);
-    err = err != OK ? err : read_log(data, error);
+    if (err == OK && (data->damage != NULL || !logstore_unchanged(data->log, &data->recovery))) {
+        logstore_recovery_release(&data->recovery);
+        err = read_log(data, error);
+    }
     return err != OK ? err : check_log_end(o, data, error);
 }
 

@@ -153,6 +153,10 @@ MUST_USE int logstore_bump_incarnation(struct logstore *s, uint64_t *ret_incarna
 MUST_USE int logstore_recover(struct logstore *s, uint64_t from,
                               struct logstore_recovery *ret_recovery, struct error *error);
 
+/* Whether `r`, which an earlier open of this log has recovered, still describes it. A write whose
+ * sync had failed may have left the page cache since. It reads no entry. */
+bool logstore_unchanged(struct logstore *s, const struct logstore_recovery *r);
+
 /*
  * Makes `count` writes durable, in order, as one atom, and with them that `written` rose by
  * `count`. Entries and promises at or below the trimmed

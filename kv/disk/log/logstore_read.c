@@ -605,6 +605,19 @@ int logstore_recover(struct logstore *s, uint64_t from, struct logstore_recovery
     return OK;
 }
 
+bool logstore_unchanged(struct logstore *s, const struct logstore_recovery *r)
+{
+    /* Only a trim, the bootstrap and a condemnation change the log without counting as a write. */
+    struct logstore_recovery now = {0};
+    const bool same = s->at.written == r->written && s->at.last == r->last &&
+                      s->at.trimmed.pos.index == r->trimmed.index && !s->condemned &&
+                      !r->condemned && load_configuration(s, &now, NULL) == OK &&
+                      now.configuration.begun && r->configuration.begun &&
+                      now.forgotten == r->forgotten;
+    logstore_recovery_release(&now);
+    return same;
+}
+
 /* ---- reading ---- */
 
 /* Collects entries from `first` on, to which the iterator is moved. */

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -19,6 +20,9 @@
 #include "kv/disk/store_internal.h"
 
 enum { NEAR_SECTORS = 64 }; /* who goes on so near behind the window is reading in order */
+enum { HUGE_PAGE = 2 << 20, HUGE_AREA = 2 * HUGE_PAGE };
+
+STATIC_ASSERT(TRANSFER_SECTORS <= HUGE_PAGE / SECTOR_SIZE, "a window fits into one huge page");
 
 struct sector {
     const char *flaw; /* NULL: it is sound, and the rest counts */
@@ -345,6 +349,23 @@ static int scan_rest(struct segments *g, struct segments_window *w)
     return OK;
 }
 
+/* A direct read into a huge page is faster than one into scattered pages. For a log that is long
+ * enough to repay clearing that page, this puts the window there. Returns the mapping, or
+ * MAP_FAILED. */
+static uint8_t *window_map_huge(const struct segments *g, struct segments_window *w)
+{
+    if ((g->file_last - g->file_first) * g->file_sectors < TRANSFER_SECTORS) {
+        return MAP_FAILED;
+    }
+    uint8_t *area =
+        mmap(NULL, HUGE_AREA, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (area != MAP_FAILED) {
+        w->data = area + (-(uintptr_t) area % HUGE_PAGE);
+        ERR_IGNORE(madvise(w->data, HUGE_PAGE, MADV_HUGEPAGE)); /* This is only advice. */
+    }
+    return area;
+}
+
 /* After damage the replay begins anew with the next record: the damaged one may have deleted rows
  * of those before. It counts if it begins no later than the oldest record to keep. */
 int segments_scan(struct segments *g, const struct segments_options *options)
@@ -352,6 +373,7 @@ int segments_scan(struct segments *g, const struct segments_options *options)
     struct segments_window w = {0};
     uint64_t begin = 0;
     int rc = find_files(g);
+    uint8_t *area = window_map_huge(g, &w);
     g->end = g->file_first * g->file_sectors;
     while (rc == OK && (rc = find_record(g, &w)) == OK) {
         begin = g->end;
@@ -365,7 +387,11 @@ int segments_scan(struct segments *g, const struct segments_options *options)
         g->end++;
         rc = OK;
     }
-    segments_window_release(&w);
+    if (area != MAP_FAILED) {
+        munmap(area, HUGE_AREA);
+    } else {
+        segments_window_release(&w);
+    }
     if (rc == OK && g->kept < begin) {
         return damaged(g, g->kept > 0 ? g->kept : begin, "is missing");
     }
