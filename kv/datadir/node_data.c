@@ -809,24 +809,37 @@ static bool is_next(struct revision a, struct revision b)
     return b.sub == 0 ? b.main == a.main + 1 : b.main == a.main && b.sub == a.sub + 1;
 }
 
+/* The store has verified the head, whose own checksum also covers the value that is left out. */
+static struct blob *row_without_value(struct bytes key, struct bytes head)
+{
+    struct blob *row = blob_copy(head);
+    if (row->size >= ROW_CHECK_SIZE && row->data[0] == ROW_FORMAT) {
+        row_seal(key, row->data, row->size);
+    }
+    return row;
+}
+
 int node_fetch_rows(struct store *state, struct replica_fetch *fetch, struct blob **rows)
 {
-    enum { NEAR_MAX = 256 }; /* Concurrent writers shuffle their keys by this many revisions. */
+    enum { NEAR_MAX = 256 }; /* Concurrent writers shuffle their keys by this many rows. */
     const struct revision *revisions = fetch->revisions;
     struct store_key *keys = xmalloc(fetch->count * (sizeof *keys + STATE_ROW_KEY_SIZE));
     uint8_t *key = (uint8_t *) (keys + fetch->count);
+    int64_t width = 1; /* A revision has about this many rows. */
     for (uint32_t i = 0; i < fetch->count; i++, key += STATE_ROW_KEY_SIZE) {
         state_row_key(revisions[i], key);
         const struct revision previous = revisions[i > 0 ? i - 1 : 0];
-        keys[i] =
-            (struct store_key) {.bytes = bytes_of(key, STATE_ROW_KEY_SIZE),
-                                .follows = is_next(previous, revisions[i]),
-                                .distant = llabs(revisions[i].main - previous.main) > NEAR_MAX};
+        const int64_t apart = llabs(revisions[i].main - previous.main);
+        width = revisions[i].sub < width ? width : revisions[i].sub + 1;
+        keys[i] = (struct store_key) {.bytes = bytes_of(key, STATE_ROW_KEY_SIZE),
+                                      .follows = is_next(previous, revisions[i]),
+                                      .distant = apart > NEAR_MAX / width};
     }
     struct store_fetch f = {.keys = keys,
                             .rows = rows,
                             .count = fetch->count,
-                            .optional = fetch->optional};
+                            .optional = fetch->optional,
+                            .from_head = fetch->heads_only ? row_without_value : NULL};
     int err = store_fetch(state, &f);
     fetch->count = f.done + (err != OK);
     free(keys);

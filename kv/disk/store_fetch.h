@@ -16,12 +16,14 @@ struct store_key {
     bool distant; /* This is a hint that many rows do. */
 };
 
-/* Set the first four fields, and leave the others zero. */
+/* Set the first five fields, and leave the others zero. */
 struct store_fetch {
     const struct store_key *keys;
     struct blob **rows; /* They are NULL at first, and stay so for keys that have no row. */
     uint32_t count;
     uint32_t optional; /* The store may leave out this many keys at the end. */
+    /* If this is not NULL, value files stay unread, and it makes their rows from the heads. */
+    struct blob *(*from_head)(struct bytes key, struct bytes head);
 
     uint32_t done; /* This many keys are answered. After an error, the next one has caused it. */
     uint64_t bytes;

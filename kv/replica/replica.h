@@ -377,6 +377,7 @@ struct replica_fetch {
     const struct revision *revisions; /* borrowed until the answer, or replica_free; any thread */
     uint32_t count;
     uint32_t optional; /* the pump may leave out so many at the end, to save memory */
+    bool heads_only;   /* The driver may answer with valid rows whose values are empty. */
 };
 
 struct replica_view {

@@ -96,6 +96,8 @@ static struct item *item_new(struct result *res, struct span *span, const struct
     item->sub = (uint32_t) from->mod.sub;
     item->weight = from->weight;
     item->order = res->items++;
+    span->list.weight += from->weight;
+    span->list.records++;
     res->pub.size += item_size(item);
     res->pub.work += ITEM_UNITS;
     return item;
@@ -135,12 +137,19 @@ static void queue_push(struct mvcc *m, struct result *res, struct item *item, bo
     res->pub.work += ITEM_UNITS;
 }
 
+static bool needs_values(const struct span *span)
+{
+    return !span->keys_only || span->shape.target == TARGET_VALUE;
+}
+
 static void queue_ask(struct result *res)
 {
+    res->pub.heads_only = true;
     res->missing = xrealloc(res->missing, res->queued * sizeof *res->missing);
     for (struct item *item = res->queue; item != NULL; item = item->next) {
         if (item->wait == WAIT_MISSING) {
             res->missing[res->pub.missing++] = item;
+            res->pub.heads_only = res->pub.heads_only && !needs_values(item->span);
         }
     }
 }
@@ -164,9 +173,22 @@ void state_result_provide(struct state_result *pub, uint32_t i, struct blob *row
     pub->bytes += size;
 }
 
-/* Errors: ERR_SESSION_EXPIRED, ERR_CORRUPT. */
-static int item_read(struct mvcc *m, struct result *res, struct item *item)
+/* A row that was fetched without its value must never reach the cache. */
+static void item_cache(struct state *s, const struct result *res, const struct item *item)
 {
+    struct records *records = &s->mvcc->records;
+    const bool whole =
+        needs_values(item->span) || item->weight == ROW_RECORD_KEY_SIZE + item->row->size;
+    if (whole && (records_has_room(records, item->row) ||
+                  large_lists_may_evict(s, item->span, res->phase != PHASE_FILL))) {
+        records_cache(records, item_mod(item), item->row);
+    }
+}
+
+/* Errors: ERR_SESSION_EXPIRED, ERR_CORRUPT. */
+static int item_read(struct state *s, struct result *res, struct item *item)
+{
+    const struct mvcc *m = s->mvcc;
     struct row_record record;
     if (item->row == NULL) { /* the sweep did not wait for a kept answer */
         return res->replayed && item->kv.mod_revision <= m->compact ? ERR_SESSION_EXPIRED
@@ -179,7 +201,7 @@ static int item_read(struct mvcc *m, struct result *res, struct item *item)
         return ERR_CORRUPT;
     }
     if (item->wait == WAIT_FETCHED) {
-        records_cache(&m->records, item_mod(item), item->row);
+        item_cache(s, res, item);
         res->pub.work += ITEM_UNITS;
     } else {
         res->held += row.size;
@@ -197,7 +219,9 @@ static int item_read(struct mvcc *m, struct result *res, struct item *item)
     item->wait = WAIT_NONE;
     item->known = true;
     item->valued = true;
-    item->weight = (uint32_t) (ROW_RECORD_KEY_SIZE + row.size);
+    if (needs_values(item->span)) {
+        item->weight = (uint32_t) (ROW_RECORD_KEY_SIZE + row.size);
+    }
     res->pub.size += record.value.size;
     res->pub.work += ITEM_UNITS + row.size / UNIT_BYTES;
     return OK;
@@ -425,7 +449,7 @@ static void sort_one(struct result *res, struct span *span)
     heap_sink(res, span->kvs, last, kv);
 }
 
-static void span_begin(const struct state *s, struct result *res, struct span *span)
+static void span_begin(struct state *s, struct result *res, struct span *span)
 {
     if (span->source == SOURCE_RECORD) {
         res->span_at++;
@@ -434,6 +458,7 @@ static void span_begin(const struct state *s, struct result *res, struct span *s
     } else {
         res->scan = (struct index_scan){span->range, span->before, .skip = UINT64_MAX};
         res->phase = PHASE_COUNT;
+        large_lists_begin_page(s, span);
     }
 }
 
@@ -488,6 +513,9 @@ static void fill_stream(struct result *res, struct item *item)
         size_t value_size = span->keys_only ? 0 : stream_value_size(&kv, item->weight);
         res->filled++;
         res->filled_size += stream_measure(res, span, &kv, value_size);
+        if (span->lazy && span->keys_only && item->valued) {
+            stream_keep_numbers(res, item_mod(item), &kv);
+        }
     }
     if (span->lazy) {
         item_drop(res, item);
@@ -528,36 +556,42 @@ static bool page_full(const struct result *res)
                                                       : stream->planned >= STREAM_PAGE_BYTES);
 }
 
-static void fill_push(struct mvcc *m, struct result *res, struct item *item)
+static void fill_push(struct state *s, struct result *res, struct item *item)
 {
     bool values = !item->span->keys_only;
     if (res->stream != NULL && res->stream->encoding) {
+        if (!values && item->span->lazy && stream_recall_numbers(res, item_mod(item), &item->kv)) {
+            item->known = true;
+        }
         res->stream->planned += item_cost(item->span, item);
         res->stream->records++;
-    } else if (res->stream != NULL) {
-        values = false;
+    } else {
+        values = values && res->stream == NULL;
+        if (item->span->more && res->sorted + 1 == item->span->count) {
+            large_lists_end_page(s, item->span, PB_BYTES(item->kv.key));
+        }
     }
     res->sorted++;
-    queue_push(m, res, item, !item->valued && (values || !item->known));
+    queue_push(s->mvcc, res, item, !item->valued && (values || !item->known));
 }
 
-static void fill_lazy(struct mvcc *m, struct result *res, struct span *span, uint64_t until)
+static void fill_lazy(struct state *s, struct result *res, struct span *span, uint64_t until)
 {
     struct index_item found[SCAN_ITEMS];
     res->scan.items = found;
     res->scan.take = (uint32_t) u64_min(SCAN_ITEMS, span->count - res->sorted);
-    bool ended = scan(m, res, until);
+    bool ended = scan(s->mvcc, res, until);
     for (const struct index_item *from = found; from < res->scan.items; from++) {
         if (page_full(res)) {
             res->scan.range.key = from->key;
             return;
         }
-        fill_push(m, res, item_new(res, span, from));
+        fill_push(s, res, item_new(res, span, from));
     }
     ASSERT(!ended || res->sorted == span->count);
 }
 
-static void fill_next(struct mvcc *m, struct result *res, struct span *span, uint64_t until)
+static void fill_next(struct state *s, struct result *res, struct span *span, uint64_t until)
 {
     if (res->sorted == span->count) {
         span_answer(res, span, NULL);
@@ -567,11 +601,11 @@ static void fill_next(struct mvcc *m, struct result *res, struct span *span, uin
             stream_enter_span(res, res->span_at);
         }
     } else if (span->lazy) {
-        fill_lazy(m, res, span, until);
+        fill_lazy(s, res, span, until);
     } else {
         struct item *item = item_of(span->kvs[res->sorted]);
         item->span = span; /* the spans may have moved since result_record */
-        fill_push(m, res, item);
+        fill_push(s, res, item);
     }
 }
 
@@ -598,7 +632,7 @@ static int queue_pop(struct state *s, struct result *res)
 {
     struct item *item = res->queue;
     if (item->wait == WAIT_FETCHED || (item->row != NULL && !item->valued)) {
-        int err = item_read(s->mvcc, res, item);
+        int err = item_read(s, res, item);
         if (err != OK) {
             return err;
         }
@@ -645,7 +679,7 @@ static bool advance(struct state *s, struct result *res, uint64_t until)
     } else if (res->phase == PHASE_SORT) {
         sort_one(res, span);
     } else {
-        fill_next(s->mvcc, res, span, until);
+        fill_next(s, res, span, until);
     }
     return true;
 }

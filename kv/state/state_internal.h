@@ -16,6 +16,7 @@
 #include "base/hash/hash.h"
 #include "base/list.h"
 #include "kv/index/index.h"
+#include "kv/state/large_lists.h"
 #include "kv/state/part.h"
 #include "kv/state/task.h"
 
@@ -43,6 +44,7 @@ struct state {
     bool restored;   /* the meta row came */
     struct state_flush *flush; /* the one that is out */
     struct state *discarded;   /* an earlier state that is being freed; it may have one itself */
+    struct large_lists large_lists;
 };
 
 /* The table of parts. */
@@ -97,6 +99,7 @@ struct span {
     uint32_t filled;
     uint64_t found; /* before filters and limit */
     struct Api__KeyValue **kvs;
+    struct list_estimate list;
 };
 
 /* A walk over the leases that there were when it began (lease.c). */
@@ -115,7 +118,11 @@ struct result_stream {
     uint32_t records;     /* how many those are, with the ones that it has */
     uint32_t records_max; /* how many it had before it was dropped; 0: it is a new page */
 
+    struct buf numbers; /* See stream_keep_numbers. */
+    size_t numbers_at;  /* Those before this offset have been recalled. */
+
     /* Where the page begins. */
+    size_t begin_numbers;
     uint32_t begin_span;
     uint32_t begin_record;
     struct blob *begin_key;
@@ -187,6 +194,12 @@ size_t stream_value_size(const struct Api__KeyValue *kv, uint32_t weight);
 /* Adds the encoded size of a record to the span's gap, and returns it. It ignores kv->value. */
 size_t stream_measure(struct result *res, const struct span *span, const struct Api__KeyValue *kv,
                       size_t value_size);
+
+/* The index lacks the create revision, version and lease of an old record. A list of keys keeps
+ * them, up to a limit, when it measures the record, so that encoding it needs no second lookup. */
+void stream_keep_numbers(struct result *res, struct revision mod, const struct Api__KeyValue *kv);
+/* Fills those numbers in and returns true, if they are the next ones that were kept. */
+bool stream_recall_numbers(struct result *res, struct revision mod, struct Api__KeyValue *kv);
 
 enum { STREAM_PAGE_BYTES = 192 * 1024 }; /* a page of a streamed result takes about one step */
 

@@ -13,6 +13,8 @@
 #include "proto/pb_packer.h"
 #include "proto/rpc.pb-c.h"
 
+enum { NUMBERS_BYTES_MAX = 8 << 20 }; /* This is enough for about a million records. */
+
 void state_stream_above(struct state *s, size_t size)
 {
     s->stream_bytes = size;
@@ -48,6 +50,7 @@ void state_stream_begin_page(struct state_result *res)
     stream->begin_key = key;
     stream->begin_span = r->span_at;
     stream->begin_record = r->sorted;
+    stream->begin_numbers = stream->numbers_at;
     stream->planned = 0;
     stream->records = 0;
     r->scan.range.key = blob_bytes(key);
@@ -70,6 +73,7 @@ void state_stream_drop_page(struct state_result *res, bool again)
     if (again) {
         stream_enter_span(r, stream->begin_span);
         r->sorted = stream->begin_record;
+        stream->numbers_at = stream->begin_numbers;
         r->scan.range.key = blob_bytes(stream->begin_key);
     }
 }
@@ -107,6 +111,7 @@ void stream_open(struct result *res)
     res->stream = arena_alloc(&res->arena, sizeof *res->stream);
     *res->stream = (struct result_stream) {.gaps = gaps};
     buf_init(&res->stream->page, SIZE_MAX / 2);
+    buf_init(&res->stream->numbers, NUMBERS_BYTES_MAX);
     res->pub.streamed = true;
     stream_enter_span(res, 0);
 }
@@ -114,6 +119,7 @@ void stream_open(struct result *res)
 void stream_close(struct result *res)
 {
     buf_release(&res->stream->page);
+    buf_release(&res->stream->numbers);
     blob_unref(res->stream->begin_key);
     res->stream = NULL;
 }
@@ -155,6 +161,39 @@ size_t stream_measure(struct result *res, const struct span *span, const Api__Ke
                              (value_size == 0 ? 0 : field_size(value_size)));
     res->stream->gaps[span - res->spans].size += size;
     return size;
+}
+
+void stream_keep_numbers(struct result *res, struct revision mod, const Api__KeyValue *kv)
+{
+    const int64_t numbers[] = {mod.main, mod.sub, mod.main - kv->create_revision, kv->version,
+                               kv->lease};
+    uint8_t bytes[ARRAY_SIZE(numbers) * ENC_VARINT_MAX];
+    size_t size = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+        size += enc_put_varint(bytes + size, (uint64_t) numbers[i]);
+    }
+    if (buf_append(&res->stream->numbers, bytes, size) == OK) {
+        res->held += size;
+    }
+}
+
+bool stream_recall_numbers(struct result *res, struct revision mod, Api__KeyValue *kv)
+{
+    struct result_stream *stream = res->stream;
+    const size_t left = stream->numbers.size - stream->numbers_at;
+    struct reader r;
+    if (left == 0) {
+        return false;
+    }
+    reader_init(&r, bytes_of(stream->numbers.data + stream->numbers_at, left));
+    if ((int64_t) reader_varint(&r) != mod.main || (int64_t) reader_varint(&r) != mod.sub) {
+        return false;
+    }
+    kv->create_revision = mod.main - (int64_t) reader_varint(&r);
+    kv->version = (int64_t) reader_varint(&r);
+    kv->lease = (int64_t) reader_varint(&r);
+    stream->numbers_at += left - reader_left(&r);
+    return true;
 }
 
 /* A page that grew record by record would be copied again and again. This estimates its size from

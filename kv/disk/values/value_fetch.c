@@ -73,21 +73,39 @@ static int read_value(struct value_log *v, struct value_reader *reader, struct b
     return value_log_result(v, rc, &error);
 }
 
+/* Replaces the reference at `done` by the row that the caller makes from its head. */
+static int take_head(struct value_log *v, struct store_fetch *f)
+{
+    const struct bytes key = f->keys[f->done].bytes;
+    struct blob *row = f->rows[f->done];
+    struct value_reference reference;
+    struct error error;
+    error_clear(&error);
+    int rc = value_log_resolve(v, key, blob_bytes(row), &reference, &error);
+    if (rc == OK) {
+        f->rows[f->done] = f->from_head(key, reference.head);
+        blob_unref(row);
+    }
+    return value_log_result(v, rc, &error);
+}
+
 int value_fetch(struct value_log *v, struct store_fetch *f)
 {
     struct value_reader reader = {.dir = v->catalog.dir};
     struct value_pin pin;
-    f->final_size = final_size;
+    const bool whole = f->from_head == NULL;
+    f->final_size = whole ? final_size : NULL;
     value_catalog_pin(&v->catalog, &pin);
     const int lookup_rc = store_fetch(v->rows, f);
     const uint32_t found = f->done;
     int rc = OK;
-    if (found > 1) {
+    if (whole && found > 1) {
         prefetch_values(v, f);
     }
     for (f->done = 0; rc == OK && f->done < found; f->done += rc == OK) {
         if (refers(v, f, f->done)) {
-            rc = read_value(v, &reader, f->keys[f->done].bytes, &f->rows[f->done]);
+            rc = whole ? read_value(v, &reader, f->keys[f->done].bytes, &f->rows[f->done])
+                       : take_head(v, f);
         }
     }
     for (uint32_t i = f->done; i < found; i++) {

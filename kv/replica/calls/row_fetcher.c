@@ -41,6 +41,7 @@ struct fetch *row_fetcher_new(struct row_fetcher *rf)
 void row_fetcher_list_missing(struct fetch *f, const struct state_result *result)
 {
     f->count = result->missing;
+    f->heads_only = result->heads_only;
     f->revisions = xrealloc(f->revisions, f->count * sizeof *f->revisions);
     for (uint32_t i = 0; i < f->count; i++) {
         f->revisions[i] = state_result_missing(result, i);
@@ -52,7 +53,8 @@ void row_fetcher_start(struct row_fetcher *rf, const struct fetch *f)
     output_add_fetch(rf->output, (struct replica_fetch) {.id = f->id,
                                                          .revisions = f->revisions,
                                                          .count = f->count,
-                                                         .optional = f->optional});
+                                                         .optional = f->optional,
+                                                         .heads_only = f->heads_only});
 }
 
 struct fetch *row_fetcher_answered(const struct row_fetcher *rf, uint64_t id, uint32_t count)

@@ -18,6 +18,7 @@ struct fetch {
     struct revision *revisions; /* the rows to read; the fetch owns the array */
     uint32_t count;
     uint32_t optional;           /* the driver may leave out this many at the end */
+    bool heads_only;             /* See replica_fetch. */
     struct state_result *result; /* the result that it serves and owns, or NULL */
     struct call *call;           /* the call that waits for that result, or NULL */
     struct watch_reader *reader; /* the reader that it serves, or NULL */

@@ -234,10 +234,20 @@ static bool offered_before(struct records *r, struct revision revision)
     return found;
 }
 
+bool records_has_room(const struct records *r, const struct blob *row)
+{
+    return r->clean_bytes + row->size + FETCHED_OVERHEAD <= r->clean_bytes_max;
+}
+
+uint64_t records_capacity(const struct records *r, uint64_t weight)
+{
+    return r->clean_bytes_max / (weight + FETCHED_OVERHEAD - ROW_RECORD_KEY_SIZE);
+}
+
 void records_cache(struct records *r, struct revision revision, struct blob *row)
 {
     const size_t size = row->size + FETCHED_OVERHEAD;
-    const bool full = r->clean_bytes + size > r->clean_bytes_max;
+    const bool full = !records_has_room(r, row);
     if (size > r->clean_bytes_max ||
         (full && row->size > SMALL_MAX && !offered_before(r, revision))) {
         return;

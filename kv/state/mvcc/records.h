@@ -55,6 +55,12 @@ uint8_t *records_add(struct records *r, struct revision revision, size_t size);
  * is full, it keeps a large row only when that is read for the second time. */
 void records_cache(struct records *r, struct revision revision, struct blob *row);
 
+/* Whether records_cache can keep this row without evicting another. */
+bool records_has_room(const struct records *r, const struct blob *row);
+
+/* Returns how many fetched rows of this weight (see index_weigh) the whole cache can hold. */
+uint64_t records_capacity(const struct records *r, uint64_t weight);
+
 /* The row, borrowed until the next records_cache, records_flush_done or records_trim. Empty: not in
  * memory. */
 struct bytes records_get(struct records *r, struct revision revision);
