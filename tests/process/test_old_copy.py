@@ -158,6 +158,8 @@ def test_a_log_that_lost_its_end_stays_as_it_is_until_it_is_released(store):
         must_refuse(c)
         assert synod(*release).returncode == REFUSED
         plan = synod("repair", "plan", "--data-dir", c[1].data_dir, str(top))
+        if f"let member {VICTIM} continue".encode() in plan.stderr:  # Its state was flushed last.
+            plan = synod("repair", "plan", "--data-dir", str(top), c[1].data_dir)
         assert b"1 of 3 voters survive" in plan.stdout, plan
         assert files() == before
         tail.write_bytes(whole)

@@ -325,7 +325,8 @@ static int find_last(struct logstore *s, struct store_iter *it, enum logrow_tag 
     uint64_t low = floor;       /* the highest one seen */
     uint64_t high = UINT64_MAX; /* none is at or above */
     while (high - low > 1) {
-        uint64_t middle = low + (high - low) / 2;
+        /* The steps begin small, because each seek may read a block with a large entry. */
+        uint64_t middle = low + u64_min((high - low) / 2, low - floor + 1);
         uint64_t index = 0;
         scan_seek(it, tag, middle);
         int rc = scan_index(s, it, tag, &index, error);

@@ -7,6 +7,7 @@ import select
 import shlex
 import socket
 import subprocess
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
@@ -65,6 +66,13 @@ def etcdctl(cluster, *args, stdin="", code=0, node=None):
                        capture_output=True, timeout=60, env=dict(os.environ, ETCDCTL_API="3"))
     assert r.returncode == code, (args, r.returncode, r.stdout[:500], r.stderr[:500])
     return r.stdout.decode() if code == 0 else r.stderr.decode()
+
+
+def log_stores():
+    """The name of every store that can hold a log on disk."""
+    with tempfile.TemporaryDirectory() as folder:
+        refusal = synod("cluster", "up", "--store", "?", "--dir", folder).stderr.decode()
+    return refusal.split("choose one of ")[1].splitlines()[0].split(", ")
 
 
 def curl(node, path, token="", **body):
