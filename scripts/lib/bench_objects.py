@@ -180,6 +180,7 @@ def measure_small(cluster: System, keys: int) -> Iterator[tuple[str, Figures]]:
     warm_page_cache(cluster)
     *others, last = cluster.by_rank()
     yield "lists: list", paged_list(cluster, others, keys, SMALL_BYTES)
+    yield "lists: repeated list", paged_list(cluster, others, keys, SMALL_BYTES)
     yield "lists: history", history(cluster, last, keys, SMALL_BYTES)
 
 

@@ -56,6 +56,7 @@ ROWS = (
     Row("puts of 1 MB per second, 8 / 8", "large", RATE, FIRST, 1.2, 1.5),
     Row("objects of 1 kB: listed per second", "lists: list", RATE, FIRST),
     Row("... CPU per listed object", "lists: list", CPU, FIRST, 1, 1),
+    Row("... CPU per object of a repeated list", "lists: repeated list", CPU, FIRST, 1, 1),
     Row("... CPU per event of the history", "lists: history", CPU, FIRST, 1, 1),
     Row("objects of 12 kB: puts per second, 16 / 128", "objects: put", RATE, FIRST, 2.2, 3),
     Row("... CPU per put", "objects: put", CPU, FIRST, 0.4, 0.33),
