@@ -798,3 +798,22 @@ TEST(test_logstore_random_paxos_writes_equal_model)
 {
     run_model(*state, false, 12);
 }
+
+TEST(test_logstore_unchanged_notices_a_write_a_trim_and_a_condemnation)
+{
+    struct test_logstore *t = *state;
+    const struct configuration table = {.members = {.count = 1, .ids = {2}}, .begun = true};
+    const struct log_write *const writes[] = {&(struct log_write) {.hard_set = true}};
+    test_logstore_open(t, true);
+    assert_ok(logstore_configure(t->log, &table));
+    for (int change = 0; change < 3; change++) {
+        logstore_recovery_release(&t->found);
+        assert_ok(logstore_recover(t->log, 1, &t->found, NULL));
+        test_logstore_open(t, false);
+        assert_true(logstore_unchanged(t->log, &t->found));
+        assert_ok(change == 0   ? logstore_write(t->log, writes, 1)
+                  : change == 1 ? logstore_trim(t->log, (struct log_pos) {1, 1})
+                                : logstore_condemn(t->log, 9, 1));
+        assert_false(logstore_unchanged(t->log, &t->found));
+    }
+}
