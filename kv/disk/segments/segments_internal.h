@@ -16,6 +16,7 @@ enum {
     BLOCK_SECTORS = 8, /* direct I/O moves whole blocks */
     BLOCK_SIZE = BLOCK_SECTORS * SECTOR_SIZE,
     TRANSFER_SECTORS = 2048, /* in one system call */
+    FILE_SECTORS_MIN = 2 * BLOCK_SECTORS,
     RECORD_HEAD_SIZE = 4 + 8,
     SEGMENT_NAME_SIZE = 32,
 };
@@ -73,6 +74,15 @@ int segment_open(const struct segments *g, uint64_t file, int flags);
 
 /* Notes that a call has failed with errno. Returns ERR_NO_SPACE or ERR_IO. */
 MUST_USE int segment_failed(const struct segments *g, const char *doing, uint64_t file);
+
+/* Works like segment_failed, for any name in the directory. */
+MUST_USE int segments_name_failed(const struct segments *g, const char *doing, const char *name);
+
+/* Writes all of `data`, or returns false and sets errno. */
+MUST_USE bool segments_write_all(int fd, struct bytes data, uint64_t offset);
+
+/* Creates the marker, without a sync. Errors: ERR_NO_SPACE, ERR_IO. */
+MUST_USE int segments_write_marker(const struct segments *g);
 
 /* Sets id and file_sectors. Errors: ERR_CORRUPT, ERR_VERSION, ERR_IO. */
 MUST_USE int segments_read_marker(struct segments *g);
