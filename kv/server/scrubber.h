@@ -37,10 +37,10 @@ struct scrubber {
     uint8_t part;                /* the part whose turn it is */
     char damage[2][REASON_SIZE]; /* of log and state, as their last passes found it; "": none */
     bool rebuilds;               /* The loop's copy of step.rebuilds. */
-    bool job_failed; /* A job has met damage in the state, which no clean pass disproves. */
-    bool hurries;    /* A node waits for a round. */
-    uint64_t wanted; /* What replica_scrub_wanted said when this round began. */
-    bool postponed;  /* This round could not read the log or the state. */
+    bool job_failed;  /* A job has met damage in the state, which no clean pass disproves. */
+    bool hurries;     /* A node waits for a round. */
+    uint64_t wanted;  /* What replica_scrub_wanted said when this round began. */
+    bool postponed;   /* This round could not read the log or the state. */
     bool log_deleted; /* Only a restart clears this. */
     struct scrub_step step;
 };

@@ -24,9 +24,10 @@ static bool fit(const struct state *s, const struct span *span, uint64_t count)
 void large_lists_begin_page(struct state *s, struct span *span)
 {
     struct bytes last_key = span->shape.descend ? span->range.end : span->range.key;
-    if (!span->shape.descend && (last_key.size == 0 || last_key.data[--last_key.size] != 0)) {
+    if (!span->shape.descend && (last_key.size == 0 || last_key.data[last_key.size - 1] != 0)) {
         return;
     }
+    last_key.size -= span->shape.descend ? 0 : 1;
     const uint64_t hash = hash64_bytes(0, last_key);
     struct bookmark *b = bookmark_at(s, hash);
     span->list.continues = last_key.size > 0 && b->hash == hash;

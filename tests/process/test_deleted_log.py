@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+
 from commands import log_stores
 from synod_cluster import OK, Cluster, LocalCluster, synod, wait_for
 
@@ -72,7 +73,9 @@ def test_a_renamed_directory_is_not_a_deleted_one():
         moved = Path(c[1].data_dir).rename(Path(c.dir, "moved"))
         size = c[1].metric("etcd_mvcc_db_total_size_in_bytes")
         (moved / "state" / "999.ldb").write_bytes(bytes(4 << 20))
-        wait_for(lambda: c[1].metric("etcd_mvcc_db_total_size_in_bytes") >= size + (4 << 20), "the next look at the disk")
+        wait_for(
+            lambda: c[1].metric("etcd_mvcc_db_total_size_in_bytes") >= size + (4 << 20), "the next look at the disk"
+        )
         c.put("k", "v")
         assert c[1].ready()
 

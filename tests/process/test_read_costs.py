@@ -5,6 +5,7 @@ import base64
 from pathlib import Path
 
 import pytest
+
 from commands import curl, log_stores
 from synod_cluster import OK, Cluster
 

@@ -8,6 +8,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+
 from commands import log_stores, said
 from synod_cluster import OK, REFUSED, Cluster, synod
 from test_repair import FAST, plan, repair
