@@ -278,11 +278,12 @@ static void explain_health(struct findings *list, const char *who, const struct 
                          "between this node and the others in both directions (MTU)",
                          error);
         } else if (refusal_begins(error, REFUSAL_LOG_DAMAGED)) {
+            const Api__ConfigurationMember *self = why_member(view->known, view->known->node);
             findings_add(list, FINDING_PROBLEM, who,
                          "%.2000s; this node may stop at any time, so replace its data while the "
-                         "others are sound: let it heal, or run 'synod member replace'; if they "
-                         "are not, take a backup, and do not restart it",
-                         error);
+                         "others are sound: let it heal, or run 'synod member replace %s'; if "
+                         "they are not, take a backup, and do not restart it",
+                         error, self == NULL ? "NAME" : name_of(list->arena, self));
         } else if (strcmp(error, REFUSAL_NO_LEADER) != 0 && strcmp(error, REFUSAL_MEMORY) != 0) {
             findings_add(list, FINDING_PROBLEM, who, "%.2000s; its log says what to do", error);
         }

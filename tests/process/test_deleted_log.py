@@ -36,7 +36,7 @@ def test_nodes_without_a_log_are_no_part_of_a_quorum(engine):
         for i in 2, 3:
             c[i].says("log was deleted")
             assert c[i].http("/readyz")[0] == 503
-        assert b"replace its data while the others are sound" in c.cli("why").stdout
+        assert b"sound: let it heal, or run 'synod member replace n2" in c.cli("why").stdout
         assert synod("put", "k", "lost", "--endpoints", c[1].endpoint, "--timeout", "1s").returncode != OK
         assert c.running() == [1, 2, 3]
 
