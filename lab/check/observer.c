@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/hash/hash.h"
 #include "base/mem.h"
+#include "consensus/mark.h"
 #include "lab/check/observer_internal.h"
 
 enum { TEXT_MAX = 512 };
@@ -291,7 +292,11 @@ void observer_trace(struct observer *o, const struct trace_event *event)
     case TRACE_REPLY:
     case TRACE_FAULT:
     case TRACE_STOP:
+        break;
     case TRACE_MARK:
+        if (event->index == MARK_REPLICA_BATCH_PROPOSED_AGAIN) {
+            n->retry_turn = n->turns;
+        }
         break;
     default:
         if (observer_may_trace(o, n, event) && observer_border_trace(o, n, event)) {

@@ -135,6 +135,7 @@ struct obs_node {
     struct map writes;       /* the hash of a command -> struct observer_write, in the arena */
     struct map exempt;       /* the checksums that observer_batch_exempt has got */
     uint64_t turns;          /* counts the calls of observer_turn_ends */
+    uint64_t retry_turn;     /* `turns` when the node last gave its engine a batch again */
     bool in_turn;            /* it has had inputs whose writes it has not handed out yet */
     struct obs_mark *marks;  /* by index */
     uint64_t marks_size;

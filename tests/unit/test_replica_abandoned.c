@@ -225,6 +225,46 @@ TEST(test_abandoned_batch_does_not_take_the_answer_of_an_equal_one)
     assert_string_equal(node_answer(1), "put rev=2");
 }
 
+/* K2: a copy that stayed in the engine could be proposed after its session was evicted. */
+TEST(test_batch_is_withdrawn_from_a_leaderless_engine_when_it_is_forwarded)
+{
+    start_leaderless();
+    put_in_session(1);
+    node_turn();
+    node_lead(2);
+    assert_ptr_equal(forwarded(), node.engine.proposed[0]);
+    assert_int_equal(node.engine.withdrawn, 1);
+}
+
+TEST(test_batch_is_withdrawn_from_a_leaderless_engine_before_it_is_proposed_again)
+{
+    start_leaderless();
+    put_in_session(1);
+    node_turn();
+    node.engine.cut_off = true;
+    node_turn();
+    node_pass(node.options.retry_us + TICK_US);
+    node.engine.cut_off = false;
+    node_turn();
+    assert_int_equal(node.engine.proposed_count, 2);
+    assert_int_equal(node.engine.withdrawn, 1);
+}
+
+/* The chosen value may end either batch, so the other one needs the copy that is left. */
+TEST(test_batch_that_is_applied_leaves_an_equal_one_in_the_engine)
+{
+    start_leaderless();
+    for (uint64_t call = 1; call <= 2; call++) {
+        put_in_session(call);
+        node_turn();
+    }
+    node_choose_next();
+    assert_int_equal(node.engine.withdrawn, 0);
+    node_choose_next();
+    assert_string_equal(node_answer(1), "put rev=2");
+    assert_string_equal(node_answer(2), "put rev=2");
+}
+
 /* Leaders and relays. */
 
 static uint64_t expiry_us(void)
@@ -267,16 +307,16 @@ TEST(test_forward_expires_at_a_leader_before_it_could_be_proposed)
     assert_null(node_sent(MSG_REPLICA_FORWARD_REPLY));
 }
 
-TEST(test_forward_is_withdrawn_by_a_relay_unless_it_was_applied)
+TEST(test_forward_is_withdrawn_by_a_relay_when_it_is_applied_or_expires)
 {
     start_leaderless();
     hear_forward(1);
     hear_forward(2);
     node_choose(node.engine.proposed[1]);
     node_pass(expiry_us() - 1);
-    assert_int_equal(node.engine.withdrawn, 0);
-    node_pass(TICK_US);
     assert_int_equal(node.engine.withdrawn, 1);
+    node_pass(TICK_US);
+    assert_int_equal(node.engine.withdrawn, 2);
 }
 
 TEST(test_forward_that_has_expired_is_sent_again_while_its_caller_waits)

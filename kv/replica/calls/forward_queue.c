@@ -155,6 +155,7 @@ void forward_queue_applying(struct forward_queue *q, const struct value *value)
     LIST_FOR_EACH(&q->proposed, node) {
         struct forward *f = list_entry(node, struct forward, node);
         if (value_same(f->value, value)) {
+            (void) consensus_withdraw(q->ctx->consensus, f->value); /* another copy may have won */
             drop(q, f);
             return;
         }

@@ -8,7 +8,7 @@
  * Only its origin knows whether anybody still waits for a batch. So a batch expires here after
  * FORWARD_TIMEOUTS election timeouts, and the origin sends it again if it is still wanted. A
  * leaderless engine would keep a value until it is chosen, so this queue remembers what it has
- * given to such an engine, and withdraws it when it expires.
+ * given to such an engine, and withdraws it when it expires or is applied.
  */
 #ifndef SYNOD_KV_REPLICA_CALLS_FORWARD_QUEUE_H
 #define SYNOD_KV_REPLICA_CALLS_FORWARD_QUEUE_H
@@ -42,7 +42,7 @@ bool forward_queue_propose(struct forward_queue *q, bool urgent);
 
 /* A timer of the kind TIMER_FORWARD has fired. */
 void forward_queue_timer(struct forward_queue *q, struct timer *timer);
-/* This value is being applied, so it need not be withdrawn. */
+/* This value is being applied, so the engine need not find a slot for a copy of it. */
 void forward_queue_applying(struct forward_queue *q, const struct value *value);
 
 #endif
