@@ -40,6 +40,9 @@ static void observe(const struct sim *sim, const struct node *n,
     if (status->writes_pending <= status->writes - h->writes) {
         h->waiting_us = sim->now_us;
     }
+    if (status->call_bytes != 0 || status->writes != h->writes) {
+        h->writing_us = sim->now_us;
+    }
     h->checked_us = sim->now_us;
     h->applied = status->applied;
     h->work = state_work_done(state);
@@ -73,7 +76,8 @@ void sim_health_check(struct sim *sim, const struct node *n)
     }
     /* The status is that of the last round of gossip, so it may not know of the latest progress. */
     bool moved = h->noticed_us + status.stuck_us > sim->now_us + notice_us;
-    if (status.stuck_us != 0 && moved && !network_troubled(sim)) {
+    bool idle = h->noticed_us > h->writing_us + notice_us; /* it has no write to lose */
+    if (status.stuck_us != 0 && moved && (idle || !network_troubled(sim))) {
         run_fail(sim->run, "H2", "node %u reports stuck writes, although it applies entries",
                  n->number);
     }

@@ -19,6 +19,7 @@ struct health_record {
     uint64_t noticed_us;  /* applied_us at the check before that */
     uint64_t writes;      /* how many writes it had taken at the last check */
     uint64_t waiting_us;  /* since when it has had open writes without a break */
+    uint64_t writing_us;  /* when it was last seen with a request or batch of its own */
 };
 
 struct sim_health {

@@ -3,10 +3,13 @@
  * and how soon, which ones stay, and when nodes say that their writes are stuck.
  */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "kv/replica/replica_link.h"
 #include "lab/sim/sim_internal.h"
+#include "lab/support/api_make.h"
+#include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"
 
 #define MS UINT64_C(1000)
@@ -196,6 +199,52 @@ TEST(test_write_monitor_sees_no_progress_in_batches_whose_clients_have_gone)
     const char *const lines = "seed 5\nclients 30 keys 1000 rate 30 value 4KiB timeout 1s\n"
                               "at 4s link 3->1 mtu 1500\nat 4s link 3->2 mtu 1500";
     assert_int_equal(simulate("raft", 25, lines).stuck, 1U << 3);
+}
+
+/* Returns whether node 1 was ever stuck while this node got a put every 10 ms. */
+static bool put_steadily(struct sim *sim, uint32_t node, struct bytes put, uint64_t until_us)
+{
+    struct outcome o = {0};
+    struct node *n = &sim->nodes[node];
+    (void) observer_submit(sim->observer, TAG_PUT, put);
+    while (sim->now_us < until_us && !run_over(sim->run)) {
+        const struct replica_write_args args = {.call = ++sim->call_number,
+                                                .deadline_us = sim_node_local(sim, n) + 1000 * MS,
+                                                .tag = TAG_PUT,
+                                                .request = put};
+        sim_node_enter(sim, n);
+        assert_ok(replica_write(n->replica, &args));
+        sim_node_leave(sim, n);
+        sim_run_until(sim, sim->now_us + 10 * MS);
+        observe(sim, &o);
+    }
+    return (o.ever_stuck & 1U << 1) != 0;
+}
+
+TEST(test_write_monitor_forgets_a_lost_write_at_a_leader_without_clients)
+{
+    static const char text[] = "scenario 2\nengine raft\nlength 90s\npriorities 1 0 0\n"
+                               "clients 1 think 100s\nnetwork delay 20ms\n" /* the fault: */
+        EVERYWHERE("mtu 1500 for 10s");
+    char value[2048] = "";
+    memset(value, 'v', sizeof value - 1);
+    struct arena arena;
+    arena_init(&arena, 4096, SIZE_MAX);
+    const struct bytes put = api_bytes(API_PUT("k", value), &arena);
+    struct scenario s;
+    struct run_result result;
+    assert_ok(scenario_parse(bytes_str(text), &s, NULL));
+    struct sim *sim = sim_new(&s, NULL, &result);
+    sim_run_until(sim, 5000 * MS);
+    assert_true(put_steadily(sim, 1, put, 11000 * MS));
+    sim_run_until(sim, 80000 * MS);
+    assert_int_equal(run_leader(sim->run), 1);
+    bool stuck = put_steadily(sim, 2, put, 85000 * MS);
+    assert_string_equal(result.text, "");
+    assert_false(stuck);
+    sim_free(sim);
+    scenario_release(&s);
+    arena_release(&arena);
 }
 
 TEST(test_failover_follows_a_crash_at_once_but_not_a_power_loss)

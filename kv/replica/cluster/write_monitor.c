@@ -10,10 +10,15 @@ enum {
 };
 
 /* Writes that never leave this node end with their calls, so a recent failure counts too. */
+static bool own_waiting(const struct write_monitor *w, struct write_backlog backlog)
+{
+    return backlog.any || w->writes->writes_failed != w->failed;
+}
+
 static bool waiting(const struct write_monitor *w, struct write_backlog backlog)
 {
     const struct context *ctx = w->ctx;
-    return backlog.any || w->writes->writes_failed != w->failed ||
+    return own_waiting(w, backlog) ||
            (ctx->role == ROLE_LEADER && log_last(ctx->log) > log_commit(ctx->log));
 }
 
@@ -34,8 +39,8 @@ void write_monitor_tick(struct write_monitor *w)
     w->obstructed = same_batch && (w->obstructed || backlog.lost ||
                                    w->blocked_us > BLOCKED_TIMEOUTS * o->election_us);
     bool advancing = applier_entry_open(w->applier) && state_work_done(ctx->state) != w->work;
-    bool moving =
-        carrying || advancing || (state_applied(ctx->state) != w->applied && !w->obstructed);
+    bool held_up = w->obstructed && own_waiting(w, backlog);
+    bool moving = carrying || advancing || (state_applied(ctx->state) != w->applied && !held_up);
     w->waited_us = waiting(w, backlog) && !moving ? w->waited_us + ctx->round_us : 0;
 
     uint64_t limit_us = STUCK_TIMEOUTS * o->election_us +

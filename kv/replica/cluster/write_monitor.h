@@ -4,7 +4,7 @@
  * Writes are stuck if they have waited for six election timeouts in which nothing moved: no entry
  * was applied, no large command advanced, and no large message crossed a slow link. So a long queue
  * is not stuck, and a write that is refused at once does not count. Once this node's own writes are
- * known not to get through, the progress of other nodes' writes is no excuse.
+ * known not to get through, the progress of other nodes' writes is no excuse while one waits.
  */
 #ifndef SYNOD_KV_REPLICA_CLUSTER_WRITE_MONITOR_H
 #define SYNOD_KV_REPLICA_CLUSTER_WRITE_MONITOR_H
