@@ -56,11 +56,17 @@ struct api_call *api_find_call(const struct api *a, uint64_t id)
     return map_get(&a->calls, id);
 }
 
+/* Clients take a node with a lower term for stale. A ballot of Basic Paxos says nothing about that,
+ * so all its nodes report the last epoch of their configuration, which no ballot exceeds (C3). */
+static uint64_t header_term(const struct consensus_status *c)
+{
+    return c->engine == ENGINE_PAXOS ? epoch_first(c->configuration + 1) - 1 : u64_max(c->epoch, 1);
+}
+
 void api_status(struct api *a, struct replica_status *ret_status)
 {
     replica_status(a->replica, ret_status);
-    a->node.epoch =
-        u64_max(ret_status->consensus.epoch, 1); /* Basic Paxos may have no ballot yet */
+    a->node.epoch = header_term(&ret_status->consensus);
     a->node.cluster_id = ret_status->cluster_id;
     a->node.self = ret_status->consensus.self;
     const struct member_attributes *own =

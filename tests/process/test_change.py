@@ -140,6 +140,19 @@ def test_nodes_of_two_histories_stop_and_the_advice_works():
         c.start(1, 2)
 
 
+def test_headers_have_one_term_for_each_configuration_of_basic_paxos():
+    def term():
+        return json.loads(c.cli("put", "a", "v", "-w", "json").stdout)["header"]["raft_term"]
+
+    with Cluster(nodes=1, engine="paxos") as c:
+        c.start()
+        assert term() == 2**48 - 1 > c.status()[1]["raftTerm"]
+        said(command(c.endpoints, "engine", "raft"), OK)
+        assert term() == c.status()[1]["raftTerm"] >= 2**48
+        said(command(c.endpoints, "engine", "paxos"), OK)
+        assert term() == 3 * 2**48 - 1
+
+
 def test_people_see_the_term_within_the_configuration():
     with Cluster(nodes=1, engine="paxos") as c:
         c.start()
