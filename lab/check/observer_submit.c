@@ -15,7 +15,7 @@
 
 struct observer_write {
     const struct obs_node *node;
-    uint64_t end_turn; /* node->turns when the last call ended */
+    uint64_t end_turn;     /* node->turns when the last call ended */
     uint64_t forward_turn; /* node->turns when the write was last forwarded, or 0 */
     uint32_t calls;
     uint32_t ended;   /* how many of the calls were cancelled, timed out or were refused */

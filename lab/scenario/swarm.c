@@ -162,6 +162,7 @@ static void draw_limits(struct swarm *w)
     if (swarm_chance(w, 50)) { /* with steps this small, a delete of a few keys takes many turns */
         o[OPTION_ANSWER_STEP] = swarm_magnitude(w, 1, 16);
     }
+    o[OPTION_MIXED_LIMITS] = swarm_chance(w, 25);
 }
 
 static void draw_workload(struct swarm *w)

@@ -177,6 +177,7 @@ struct node {
     uint64_t state_hung_until_us; /* the same, but the log goes on */
     bool disk_troubled;           /* it was slow or hung at some time */
     bool time_troubled;           /* its clock was wrong, or it got too little CPU */
+    uint64_t queue_max;           /* how many bytes each lane of its links may queue */
     uint64_t log_since_us;        /* of log_group */
     uint64_t flush_since_us;
     uint64_t configuration; /* that sim_io_judge saw last, */

@@ -131,10 +131,9 @@ static void plan_report(struct sim *sim, uint32_t from, uint32_t to)
 {
     struct link *link = &sim->links[from][to];
     struct node *n = &sim->nodes[from];
-    uint64_t queue_max = sim->scenario->options[OPTION_PEER_QUEUE];
     if (link->lost && !link->state.cut && n->replica != NULL && sim->nodes[to].replica != NULL &&
         sim_greet_peer(n, sim->nodes[to].id) != NULL &&
-        2 * link_backlog(link, LANE_BULK, sim->now_us) <= queue_max) {
+        2 * link_backlog(link, LANE_BULK, sim->now_us) <= n->queue_max) {
         report_at(sim, n, to, sim->now_us);
         if (link->broken) { /* the receiver sees the first frame of a new connection */
             report_at(sim, &sim->nodes[to], from, sim->now_us + link->state.delay.min);
@@ -361,12 +360,10 @@ static bool blocks(struct sim *sim, const struct node *n, const struct message *
     return lane->blocked;
 }
 
-/* A server's queue has room for its largest message and for the small ones before it. A scenario
- * may set a smaller queue, so no message counts for more than half of it. */
-static bool overflows(const struct sim *sim, uint64_t backlog, uint64_t size)
+/* As in a server, a queue that is half empty has room for a message of any size. */
+static bool overflows(const struct node *n, uint64_t backlog, uint64_t size)
 {
-    uint64_t queue_max = sim->scenario->options[OPTION_PEER_QUEUE];
-    return backlog + u64_min(size, queue_max / 2) > queue_max;
+    return backlog + u64_min(size, n->queue_max / 2) > n->queue_max;
 }
 
 /* Counts the reason if the link does not take the message. */
@@ -379,7 +376,7 @@ static bool accepts(struct sim *sim, struct node *n, const struct message *m, ui
     } else if (sim_greet_peer(n, m->to) == NULL ||
                (!link->state.reorder && sim->nodes[sim->homes[m->to]].replica == NULL)) {
         lose(sim, link, COUNT_BROKEN_OFF);
-    } else if (overflows(sim, backlog, size)) {
+    } else if (overflows(n, backlog, size)) {
         lose(sim, link, COUNT_OVERFLOWED);
     } else if (blocks(sim, n, m, size)) {
         sim_count(sim, COUNT_DROPPED);

@@ -9,6 +9,7 @@
 #include "base/version.h"
 #include "kv/replica/replica_link.h"
 #include "lab/sim/sim_internal.h"
+#include "lab/sim/sim_limits.h"
 #include "lab/sim/sim_pipe.h"
 #include "lab/support/test_signer.h"
 
@@ -253,7 +254,7 @@ void sim_node_event(struct sim *sim, struct event *event)
 
 /* Start. */
 
-static void options_fill(const struct sim *sim, const struct node *n, struct replica_options *o)
+static void options_fill(const struct sim *sim, struct node *n, struct replica_options *o)
 {
     replica_options_init(o);
     o->engine = sim->scenario->engine;
@@ -265,7 +266,7 @@ static void options_fill(const struct sim *sim, const struct node *n, struct rep
     o->consensus.seed = sim->scenario->seed ^ (uint64_t) n->number << 32 ^ n->life << 40;
     o->consensus.trace = sim_sink((struct sim *) sim);
     o->priority = sim->scenario->priorities[n->number];
-    scenario_replica_options(sim->scenario, o);
+    n->queue_max = sim_limits_draw(sim->scenario, o);
     o->results_bytes_max = budget_plan(sim->scenario->options[OPTION_CLIENTS_BYTES]).results;
     sim_format_options(sim, n, o);
     sim_space_options(sim, o);
