@@ -11,6 +11,8 @@
 #include "kv/config/memory_limit.h"
 #include "kv/server/server.h"
 
+STATIC_ASSERT(CONFIG_GIB <= TRANSPORT_FRAME_MAX, "a member receives what any settings allow");
+
 enum field_type { FIELD_NONE, FIELD_BOOL, FIELD_U32, FIELD_U64, FIELD_TEXT };
 
 /* A field of struct server_options that gets a setting. */

@@ -170,6 +170,10 @@ MUST_USE int replica_greet(struct replica *r, const struct node_key *key,
  * elsewhere, and would make the peer look old. */
 bool replica_resides(const struct replica *r, uint32_t peer, uint64_t incarnation);
 
+/* Whether the cluster knows the peer by this key. Before the bootstrap, replica_greet accepts any
+ * key, and this function none. */
+bool replica_knows_key(const struct replica *r, uint32_t peer, const struct node_key *key);
+
 /* The last replica_output.configuration is durable. */
 void replica_configured(struct replica *r);
 

@@ -23,6 +23,12 @@ bool replica_resides(const struct replica *r, uint32_t peer, uint64_t incarnatio
     return p != NULL && p->resident == incarnation;
 }
 
+bool replica_knows_key(const struct replica *r, uint32_t peer, const struct node_key *key)
+{
+    const struct peer *p = members_peer(&r->members, peer);
+    return r->formation.table.begun && p != NULL && node_key_equal(p->key, key);
+}
+
 enum formation_phase replica_phase(const struct replica *r)
 {
     return formation_phase(&r->formation);

@@ -268,6 +268,14 @@ static bool has_urgent_lane(void *ctx, uint32_t peer)
     return peer_links_find(ctx, peer)->urgent_lane;
 }
 
+static bool is_member(void *ctx, uint32_t peer, const uint8_t *key)
+{
+    const struct peer_links *l = ctx;
+    struct node_key shown;
+    memcpy(shown.bytes, key, NODE_KEY_SIZE);
+    return replica_knows_key(l->context->replica, peer, &shown);
+}
+
 /* ---- Round trips. They ride on gossip, which all nodes send each other in every engine. */
 
 static void ping_send(struct peer_link *p, struct envelope *envelope)
@@ -446,6 +454,7 @@ int peer_links_start(struct peer_links *l, struct server_context *context,
     options.make_hello = make_hello;
     options.on_hello = on_hello;
     options.has_urgent_lane = has_urgent_lane;
+    options.is_member = is_member;
     options.on_frame = on_frame;
     options.on_loss = on_loss;
     options.on_down = on_down;
@@ -512,13 +521,6 @@ static void send_one(struct peer_links *l, struct peer_link *p, const struct mes
     if (parts != parts_small) {
         free(parts);
         free(owners);
-    }
-    if (err == ERR_TOO_LARGE && !p->too_large) {
-        p->too_large = true;
-        DIAG_WARN("node %" PRIu32 " (%s) cannot catch up: it needs a message of %" PRIu64
-                  " bytes, for a value that was stored under higher limits; raise "
-                  "limits.frame_bytes_max, or etcd's --max-request-bytes, on all nodes",
-                  p->id, p->name, (uint64_t) (l->head.size + m->bytes));
     }
     p->sent_bytes += err == OK ? l->head.size + m->bytes : 0;
     p->send_failures += err != OK; /* on_loss reports a drop */

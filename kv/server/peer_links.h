@@ -30,7 +30,6 @@ struct peer_link {
     bool linked;
     bool urgent_lane; /* its latest answer to a hello offered one */
     bool dropped;     /* this node dropped a message from it, and has not told the replica yet */
-    bool too_large;   /* a message for it was too large to send, and that has been logged */
     struct logged_reason news; /* why it is not connected */
 
     /* What status_log.c has last logged about the peer. */

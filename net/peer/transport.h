@@ -40,6 +40,7 @@
 enum {
     TRANSPORT_HELLO_MAX = 16 * 1024,    /* bytes of a hello */
     TRANSPORT_PROOF_MAX = 8 * 1024 + 8, /* more for a certificate in it; not so in release 1.0.0 */
+    TRANSPORT_FRAME_MAX = 1 << 30,      /* bytes of a frame between members */
     TRANSPORT_STRANGERS_MAX = 32,
     TRANSPORT_HANDSHAKES_MAX = 100,
 };
@@ -69,7 +70,7 @@ struct transport_options {
     uint32_t self;
     size_t queue_bytes_max;    /* per peer and lane, bytes waiting to be written */
     uint32_t queue_frames_max; /* per peer and lane */
-    uint32_t frame_size_max;   /* larger frames received cost the connection */
+    uint32_t frame_size_max;   /* a larger frame costs the connection, unless is_member */
     uint64_t reconnect_min_ms; /* back-off, doubling with jitter, at least 1 */
     uint64_t reconnect_max_ms;
     uint64_t connect_timeout_ms;   /* also: written bytes must be acknowledged within */
@@ -90,6 +91,9 @@ struct transport_options {
     /* Whether the hello that on_hello has just accepted from this dialled peer offers an urgent
      * lane. May be NULL: no peer does. */
     bool (*has_urgent_lane)(void *ctx, uint32_t peer);
+    /* Whether this key (TLS_KEY_SIZE bytes) proves that an accepted peer is a member. From then on,
+     * its connection may carry frames up to TRANSPORT_FRAME_MAX. May be NULL: no key does. */
+    bool (*is_member)(void *ctx, uint32_t peer, const uint8_t *key);
     /* A frame from that peer, who has shown that key (TLS_KEY_SIZE bytes, borrowed). body: borrowed
      * (take a reference to keep), and never empty: empty frames only keep a connection in use. A
      * negative return closes the connection, nothing else. */
@@ -151,9 +155,10 @@ void transport_remove_peer(struct transport *t, uint32_t peer);
 /*
  * Queues a frame: `head` is copied, each part's bytes are borrowed from `owners[i]`, of which a
  * reference is taken until written. An owner that is NULL stands for bytes that live as long as the
- * transport. Small parts are copied, without a reference.
+ * transport. Small parts are copied, without a reference. A queue that is half empty has room for a
+ * frame of any size, so it may exceed queue_bytes_max by one frame.
  * Errors: ERR_NOT_FOUND (no such peer), ERR_CLOSED (not connected: dropped), ERR_LIMIT (queue full:
- * dropped), ERR_TOO_LARGE (above frame_size_max).
+ * dropped), ERR_TOO_LARGE (above TRANSPORT_FRAME_MAX).
  */
 int transport_send(struct transport *t, uint32_t peer, enum transport_lane lane, struct bytes head,
                    const struct bytes *parts, struct blob *const *owners, uint32_t count) MUST_USE;

@@ -332,12 +332,21 @@ static void on_fragment(void *owner)
     }
 }
 
+static bool is_member(void *owner)
+{
+    const struct visitor *v = owner;
+    const struct transport_options *o = &v->porter->shared->options;
+    return v->state == VISITOR_PEER && o->is_member != NULL &&
+           o->is_member(o->ctx, v->peer, conn_key(v->conn));
+}
+
 static const struct conn_events events = {
     .on_ready = on_ready,
     .on_secured = on_secured,
     .on_frame = on_frame,
     .on_lost = on_lost,
     .on_fragment = on_fragment,
+    .is_member = is_member,
 };
 
 /* ---- Accepting */

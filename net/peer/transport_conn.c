@@ -303,11 +303,11 @@ int conn_send(struct conn *c, struct bytes head, const struct bytes *parts,
     for (uint32_t i = 0; i < count; i++) {
         size += parts[i].size;
     }
-    if (size > o->frame_size_max) {
+    if (size > TRANSPORT_FRAME_MAX) {
         return ERR_TOO_LARGE;
     }
-    if (c->queue_frames >= o->queue_frames_max ||
-        c->queue_bytes + FRAME_HEADER_SIZE + size > o->queue_bytes_max) {
+    uint64_t needed = u64_min(FRAME_HEADER_SIZE + size, o->queue_bytes_max / 2);
+    if (c->queue_frames >= o->queue_frames_max || c->queue_bytes + needed > o->queue_bytes_max) {
         c->shared->stats.dropped_full++;
         c->dropped = true;
         return ERR_LIMIT;
@@ -416,6 +416,10 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (n < 0) {
         lost_socket(c, (int) n);
         return;
+    }
+    if (c->reader.body_max < TRANSPORT_FRAME_MAX && c->events->is_member != NULL &&
+        c->events->is_member(c->owner)) {
+        c->reader.body_max = TRANSPORT_FRAME_MAX;
     }
     c->turn_size += (size_t) n;
     const uint64_t frames = c->shared->stats.frames_received;

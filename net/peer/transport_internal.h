@@ -69,6 +69,7 @@ struct conn_events {
      * has closed it. */
     void (*on_lost)(void *owner, const char *reason);
     void (*on_fragment)(void *owner); /* a read has completed no frame; may be NULL */
+    bool (*is_member)(void *owner);   /* as in transport_options; may be NULL */
 };
 
 /* A connection without the other end; NULL when there is no handle for it. */

@@ -42,7 +42,7 @@ def test_a_key_whose_lease_is_missing_is_detached_and_reported():
 
 
 @pytest.mark.long
-def test_a_value_that_is_too_large_for_a_peer_is_logged():
+def test_a_value_above_the_limits_of_all_members_reaches_a_new_one():
     large = {"request_bytes_max": "10MiB", "receive_bytes_max": "11MiB", "frame_bytes_max": "16MiB"}
     with Cluster(nodes=1, sections={"limits": large}) as old, Cluster(nodes=1) as c:
         old.start()
@@ -52,13 +52,7 @@ def test_a_value_that_is_too_large_for_a_peer_is_logged():
         c.start()
         new = Newcomer(c).invite()
         new.start()
-        c[1].says("raise limits.frame_bytes_max")
-        c.kill()
-        c.sections["limits"] = {"frame_bytes_max": "16MiB"}
-        del c.nodes[new.id]  # its file does not list it
-        c.write_config()
-        c.nodes[new.id] = new
-        c.start()
+        c.wait_ready(new.id)
         assert len(c.get("a", node=new.id)) == 9000000
 
 

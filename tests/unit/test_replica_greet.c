@@ -211,3 +211,19 @@ TEST(test_replica_greet_refuses_a_table_that_cannot_be_true)
     assert_int_equal(node.configuration.members.count, 0);
     assert_ok(node.take_err);
 }
+
+TEST(test_replica_knows_only_the_keys_of_a_bootstrapped_cluster)
+{
+    const struct node_key key = node_key_of(2);
+    node_start();
+    assert_true(replica_knows_key(node.replica, 2, &key));
+    assert_false(replica_knows_key(node.replica, 3, &key));
+    assert_false(replica_knows_key(node.replica, 9, &key));
+
+    node_make(&scripted_leader_ops, 3);
+    node.new_cluster = true;
+    node_start();
+    const struct peer_hello hello = node_hello(2);
+    assert_ok(node_greet(&hello, 0));
+    assert_false(replica_knows_key(node.replica, 2, &key));
+}

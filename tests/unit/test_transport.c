@@ -184,12 +184,51 @@ TEST(test_transport_send_errors)
     assert_int_equal(transport_add_peer(a->t, &self), ERR_INVALID);
     assert_int_equal(send_to(a, 2, "x"), ERR_CLOSED);
     run_until(transport_connected(a->t, 2));
-    struct blob *huge = blob_new(FRAME_MAX + 1);
-    struct bytes part = blob_bytes(huge);
-    assert_int_equal(
-        transport_send(a->t, 2, TRANSPORT_BULK, bytes_of(NULL, 0), &part, &huge, 1), ERR_TOO_LARGE);
+    enum { PARTS = TRANSPORT_FRAME_MAX / FRAME_MAX };
+    struct blob *huge = blob_new(FRAME_MAX);
+    struct bytes parts[PARTS];
+    struct blob *owners[PARTS];
+    for (uint32_t i = 0; i < PARTS; i++) {
+        parts[i] = blob_bytes(huge);
+        owners[i] = huge;
+    }
+    assert_int_equal(transport_send(a->t, 2, TRANSPORT_BULK, bytes_str("x"), parts, owners, PARTS),
+                     ERR_TOO_LARGE);
     assert_int_equal(huge->refs, 1);
     blob_unref(huge);
+}
+
+static bool is_member_after_one_frame(void *ctx, uint32_t peer, const uint8_t *key)
+{
+    const struct end *n = ctx;
+    (void) key;
+    return peer == 1 && n->frames > 0;
+}
+
+TEST(test_transport_frame_above_the_limits_of_both_ends_needs_a_member)
+{
+    const char *large = "a frame of more than sixteen bytes";
+    struct end *a = end_new(1);
+    struct end *b = end_new(2);
+    a->options.queue_bytes_max = a->options.frame_size_max = b->options.frame_size_max = 16;
+    b->options.is_member = is_member_after_one_frame;
+    end_open(a);
+    end_open(b);
+    end_dial(a, 2, "127.0.0.1", transport_port(b->t));
+    run_until(transport_connected(a->t, 2));
+    assert_int_equal(send_to(a, 2, large), OK);
+    assert_int_equal(send_to(a, 2, large), ERR_LIMIT);
+    transport_flush(a->t);
+    run_until(a->ups == 2);
+    assert_int_equal(b->frames, 0);
+
+    assert_int_equal(send_to(a, 2, "x"), OK);
+    transport_flush(a->t);
+    run_until(b->frames == 1);
+    assert_int_equal(send_to(a, 2, large), OK);
+    transport_flush(a->t);
+    run_until(b->frames == 2);
+    assert_int_equal(stats_of(b).bad_frames, 1);
 }
 
 TEST(test_transport_full_queue_drops_and_counts)

@@ -256,7 +256,7 @@ static const char *harm_of(const char *key)
         {"limits.quota_bytes", "the lowest quota stops all puts"},
         {"limits.history_keep_", "the shortest retention applies to all nodes"},
         {"timing.compaction_ms", "the compaction interval changes with the leader"},
-        {"limits.frame_bytes_max", "a node may refuse the messages of its peers"},
+        {"limits.frame_bytes_max", "a node of release 1.3.0 or older may refuse large messages"},
         {"timing.request_timeout_ms", "a request works at one node and fails at another"},
         {"limits.request_bytes_max", "a request works at one node and fails at another"},
         {"limits.receive_bytes_max", "a request works at one node and fails at another"},
