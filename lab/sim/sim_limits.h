@@ -1,8 +1,8 @@
 /*
  * sim_limits.h - gives each node limits of its own, as a rolling change of the settings does.
  *
- * With `option mixed-limits`, a node draws its limits on messages, batches, queues and the log's
- * window at each start. Each lies between the scenario's value and the default. Settings that
+ * With `option mixed-limits`, a node draws its limits on messages, batches, queues and the log
+ * at each start. Each lies between the scenario's value and the default. Settings that
  * affect applied results stay the same everywhere.
  */
 #ifndef SYNOD_LAB_SIM_SIM_LIMITS_H
