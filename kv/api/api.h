@@ -174,6 +174,9 @@ void api_reload(struct api *a, const struct api_options *options);
  * that it gives them to. A change of the configuration only makes them wait. */
 bool api_serving(const struct api *a);
 
+/* Returns why the health checks of this replica's node fail, as a static text, or NULL. */
+const char *api_replica_unhealthy(const struct replica *r, bool learner);
+
 /* Time of this turn. */
 void api_tick(struct api *a, uint64_t now_us);
 

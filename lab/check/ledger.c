@@ -36,7 +36,7 @@ struct key {
 
 struct put {
     struct ledger_request request;
-    bool sent, refused;
+    bool sent, refused, repeated;
     int64_t revision; /* This is 0 until the put has a place in the history. */
 };
 
@@ -186,7 +186,7 @@ static struct span *place_one(struct ledger *l, struct ledger_cell at, uint64_t 
     } else if (p == NULL || !p->sent || p->request.key != at.key) {
         fail("P2", l, "%s gives key %s a value at revision %" PRId64 " that nobody wrote there",
              who.name, k->name, at.revision);
-    } else if (p->revision != 0 && p->revision != at.revision) {
+    } else if (p->revision != 0 && p->revision != at.revision && !p->repeated) {
         fail("K2", l, "one put of key %s was applied twice, at revisions %" PRId64 " and %" PRId64,
              k->name, p->revision, at.revision);
     } else {
@@ -229,6 +229,12 @@ void ledger_send_delete(struct ledger *l, uint32_t key)
     l->keys[key].deletes++;
 }
 
+void ledger_repeat_put(struct ledger *l, uint64_t put)
+{
+    ASSERT(put < l->puts_count);
+    l->puts[put].repeated = true;
+}
+
 void ledger_refuse_put(struct ledger *l, uint64_t put)
 {
     ASSERT(put < l->puts_count);
@@ -245,7 +251,9 @@ void ledger_compare_failed(struct ledger *l, uint64_t put, const struct ledger_r
                            struct ledger_witness who)
 {
     const struct ledger_request *request = &l->puts[put].request;
-    if (request->expected == (found == NULL ? 0 : found->put)) {
+    /* A comparison of revisions tells the two effects of a repeated put apart. */
+    bool repeated = request->expected < l->puts_count && l->puts[request->expected].repeated;
+    if (request->expected == (found == NULL ? 0 : found->put) && !repeated) {
         fail(who.property, l, "%s fails a comparison of key %s, but shows the expected value",
              who.name, l->keys[request->key].name);
     }
@@ -353,10 +361,12 @@ static void audit_put(struct ledger *l, const struct key *k, const struct span *
 {
     const struct put *p = &l->puts[s->record.put];
     const struct span *before = state_at(k, s->from - 1);
-    if (p->refused) {
+    if (p->refused && !p->repeated) {
         fail("K3", l, "a refused put of key %s was applied at revision %" PRId64, k->name, s->from);
     }
-    if (before != NULL && p->request.conditional && p->request.expected != before->record.put) {
+    /* A repeated put may be an earlier attempt, which had another condition. */
+    if (before != NULL && p->request.conditional && !p->repeated &&
+        p->request.expected != before->record.put) {
         fail("K1", l, "key %s was put at revision %" PRId64 " although the comparison was false",
              k->name, s->from);
     }

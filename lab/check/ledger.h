@@ -73,6 +73,9 @@ void ledger_add_key(struct ledger *l, const char *name, enum ledger_key_kind kin
 void ledger_send_put(struct ledger *l, uint64_t put, const struct ledger_request *request);
 void ledger_send_delete(struct ledger *l, uint32_t key);
 
+/* K2's exception: the put is applied again, so its answer tells of only one of its effects. */
+void ledger_repeat_put(struct ledger *l, uint64_t put);
+
 /* The request has certainly changed nothing. */
 void ledger_refuse_put(struct ledger *l, uint64_t put);
 void ledger_refuse_delete(struct ledger *l, uint32_t key);

@@ -128,6 +128,8 @@ struct world_ops {
     void (*cancel)(struct world *w, uint32_t client);
     /* run_status comes if the node answers. */
     void (*ask)(struct world *w, uint32_t node);
+    /* Returns why the node is not ready, or NULL if it is. A world may leave this out. */
+    const char *(*finding)(struct world *w, uint32_t node);
     /* Only with users: the index that the node has applied; for node 0, the one that is chosen. */
     uint64_t (*applied)(struct world *w, uint32_t node);
 
@@ -214,6 +216,11 @@ void run_stream_ended(struct run *r, uint32_t stream);
  * the next revision; and how far the history is compacted. */
 void run_log_revision(struct run *r, uint64_t index, const struct Api__RangeResponse *all);
 void run_log_compacted(struct run *r, int64_t revision);
+/* If run_evicts_sessions: the chosen log applies the write of this name again after its session was
+ * evicted, which K2 allows. */
+void run_log_repeated(struct run *r, uint64_t name);
+uint64_t run_write_name(uint64_t session, uint64_t sequence);
+bool run_evicts_sessions(const struct scenario *s);
 /* With users: each command of a client that the chosen log applies, before its revisions. */
 struct run_command {
     uint64_t index;

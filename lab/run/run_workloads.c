@@ -8,8 +8,8 @@
 
 /* The order is that of their turns, so changing it changes every trace. */
 static struct workload *(*const WORKLOADS[])(struct run *r) = {
-    operators_new,     key_clients_new, watch_streams_new,
-    lease_holders_new, auth_users_new,  probes_new,
+    operators_new,  key_clients_new, watch_streams_new, lease_holders_new,
+    auth_users_new, probes_new,      health_probes_new,
 };
 
 /* Loops over the workloads that have this function. */

@@ -196,6 +196,7 @@ static const struct world_ops ops = {
     .call = sim_call,
     .cancel = sim_cancel,
     .ask = sim_ask,
+    .finding = sim_health_finding,
     .applied = sim_applied,
     .watch = sim_watch,
     .send = sim_send,

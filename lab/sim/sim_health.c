@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "kv/api/api.h"
 #include "lab/sim/sim_internal.h"
 
 enum {
@@ -83,4 +84,16 @@ void sim_health_check(struct sim *sim, const struct node *n)
     }
     h->noticed_us = h->previous_us;
     h->previous_us = h->applied_us;
+}
+
+const char *sim_health_finding(struct world *w, uint32_t node)
+{
+    const struct replica *r = ((struct sim *) w)->nodes[node].replica;
+    if (r == NULL) {
+        return NULL; /* it has not joined yet */
+    }
+    struct replica_status status;
+    replica_status(r, &status);
+    const char *finding = api_replica_unhealthy(r, false); /* being a learner is no fault */
+    return finding != NULL || status.caught_up ? finding : "this node is still catching up";
 }

@@ -8,6 +8,7 @@
 
 struct node;
 struct sim;
+struct world;
 
 struct health_record {
     uint64_t life; /* the incarnation that the other fields describe */
@@ -29,5 +30,8 @@ struct sim_health {
 
 /* Call it at the end of each turn of a node. */
 void sim_health_check(struct sim *sim, const struct node *n);
+
+/* Implements world_ops.finding. */
+const char *sim_health_finding(struct world *w, uint32_t node);
 
 #endif

@@ -36,6 +36,7 @@
 #include "lab/sim/sim.h"
 #include "lab/sim/sim_health.h"
 #include "lab/sim/sim_link.h"
+#include "lab/sim/sim_sessions.h"
 
 enum event_kind {
     EVENT_WAKE,     /* a node's deadline */
@@ -230,6 +231,7 @@ struct sim {
     const struct run_hooks *hooks;
     struct sim_tap tap;
     struct sim_health health;
+    struct sim_sessions sessions;
     struct run_result *result;
     struct run *run;
     struct observer *observer;

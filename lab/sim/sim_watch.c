@@ -25,7 +25,9 @@ void sim_replay_init(struct sim *sim)
     replica_options_init(&options);
     scenario_replica_options(sim->scenario, &options);
     map_init(&sim->proposed, SIZE_MAX / 64);
-    if (scenario_coordinates(sim->scenario) || sim->grpc != NULL) {
+    sim_sessions_init(&sim->sessions);
+    if (scenario_coordinates(sim->scenario) || sim->grpc != NULL ||
+        run_evicts_sessions(sim->scenario)) {
         options.state.step = 0; /* it reads in one go */
         sim->replayed = state_new(&options.state);
         int err = state_restore_done(sim->replayed);
@@ -40,6 +42,7 @@ void sim_replay_release(struct sim *sim)
         value_unref(value);
     }
     map_release(&sim->proposed);
+    sim_sessions_release(&sim->sessions);
     state_free(sim->replayed);
 }
 
@@ -86,6 +89,7 @@ static void replay_command(struct sim *sim, const struct command *command)
     struct state_counts before = state_counts(s);
     int err = state_apply(s, index, command, sim->scenario->users > 0, &all);
     ASSERT(err == OK);
+    sim_sessions_check(sim, command);
     if (all != NULL && state_verdict(s) == SESSION_APPLY) {
         struct state_counts after = state_counts(s);
         bool changed = auth_changes(s) != changes || memcmp(&before, &after, sizeof after) != 0;

@@ -69,16 +69,27 @@ TEST(test_sim_clients_that_do_not_think_let_time_pass)
     assert_true(r.counts[COUNT_FAILED] > 0);
 }
 
-/* K2 has one exception: sequence 1 of a session that was evicted. Clients must keep clear of it. */
-TEST(test_sim_clients_do_not_repeat_what_a_small_table_forgets)
+/* K2 has one exception: a retry comes after the eviction of its session. */
+TEST(test_sim_excuses_writes_that_a_small_table_has_forgotten)
 {
-    struct run_result r;
-    run("scenario 2\nnodes 3 spare 2\nlength 308ms\noption resend 114ms\noption sessions 23\n"
-        "clients 30 keys 1 think 0..1ms timeout 5s retry 11%\n"
-        "mix put 6 del 2 append 4 txn 2 local 2\nnetwork delay 100us..3ms loss 0 duplicate 0\n"
-        "disk log 50us..300us state 500us..5ms read 50us..2ms\nat 30ms power-loss 1 for 60ms\n",
-        "paxos", 22000014, &r);
-    must_be_green("paxos", &r);
+    for (size_t e = 0; e < ARRAY_SIZE(engines); e++) {
+        struct scenario s;
+        struct run_result r;
+        const struct run_hooks hooks = {.history = history_new()};
+        make("scenario 2\nlength 5s\noption sessions 16\npriorities 1 0 0\n"
+             "clients 32 keys 4 think 0..100ms timeout 300ms retry 100% streams 1\n"
+             "at 2s link 1->3 delay 400ms\nat 2s link 2->3 delay 400ms\n",
+             engines[e], 1, &s);
+        sim_execute(&s, &hooks, &r);
+        must_be_green(engines[e], &r);
+        uint32_t repeats = 0;
+        for (uint32_t i = 0; i < history_count(hooks.history); i++) {
+            repeats += history_get(hooks.history, i)->client >= HISTORY_CLIENT_NAMED;
+        }
+        assert_true(repeats > 0);
+        history_free(hooks.history);
+        scenario_release(&s);
+    }
 }
 
 /* S1. */

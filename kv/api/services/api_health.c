@@ -7,15 +7,15 @@
 #include "proto/health.pb-c.h"
 #include "proto/refusal.h"
 
-bool api_serving(const struct api *a)
+static bool serving(const struct replica *r)
 {
     struct replica_status status;
     const struct consensus_status *c = &status.consensus;
     struct membership voters;
     bool leads = false; /* who proposes is there; it need not have noticed that it is gone */
 
-    replica_status(api_replica(a), &status);
-    configuration_voters(replica_members(api_replica(a)), &voters);
+    replica_status(r, &status);
+    configuration_voters(replica_members(r), &voters);
     uint32_t present = membership_rank(&voters, c->self) >= 0;
     for (uint32_t i = 0; i < status.peers_count; i++) {
         present += status.peers[i].present && status.peers[i].voter;
@@ -25,11 +25,11 @@ bool api_serving(const struct api *a)
            (c->proposer == c->self || c->changing ? present > voters.count / 2 : leads);
 }
 
-const char *api_unhealthy(const struct api *a)
+const char *api_replica_unhealthy(const struct replica *r, bool learner)
 {
     struct replica_status status;
-    replica_status(api_replica(a), &status);
-    if (replica_phase(api_replica(a)) == FORMATION_WAITING) {
+    replica_status(r, &status);
+    if (replica_phase(r) == FORMATION_WAITING) {
         return REFUSAL_WAITING;
     }
     if (status.disk.log_deleted) {
@@ -47,16 +47,26 @@ const char *api_unhealthy(const struct api *a)
     if (status.stateless) {
         return "this node has lost its state, and waits for a peer that has one";
     }
-    if (api_node(a)->learner) {
+    if (learner) {
         return "this node is a learner";
     }
-    if (configuration_member(replica_members(api_replica(a)), status.consensus.self) == NULL) {
+    if (configuration_member(replica_members(r), status.consensus.self) == NULL) {
         return "this node was removed from the cluster";
     }
-    if (!api_serving(a)) {
+    if (!serving(r)) {
         return "RAFT NO LEADER"; /* etcd's words, in every engine */
     }
     return status.stuck_us != 0 ? REFUSAL_STUCK : NULL;
+}
+
+bool api_serving(const struct api *a)
+{
+    return serving(api_replica(a));
+}
+
+const char *api_unhealthy(const struct api *a)
+{
+    return api_replica_unhealthy(api_replica(a), api_node(a)->learner);
 }
 
 static bool service_known(const struct ProtobufCMessage *request)

@@ -78,16 +78,6 @@ struct ledger_cell run_ledger_find(struct run *r, const Api__KeyValue *kv, const
 
 /* What the store shows. */
 
-/* A value begins with the number of its put, and a list ends with it. */
-uint64_t run_ledger_put_of(struct bytes value)
-{
-    uint64_t put = 0;
-    for (size_t i = 0; i < value.size && value.data[i] != ':'; i++) {
-        put = value.data[i] == ',' ? 0 : put * 10 + (uint64_t) (value.data[i] - '0');
-    }
-    return put;
-}
-
 void run_ledger_show(struct run *r, struct ledger_cell at, const Api__KeyValue *kv,
                      struct ledger_witness who)
 {
@@ -95,7 +85,7 @@ void run_ledger_show(struct run *r, struct ledger_cell at, const Api__KeyValue *
         (void) ledger_show(r->ledger->checker, at, NULL, who);
         return;
     }
-    const struct ledger_record record = {.put = run_ledger_put_of(PB_BYTES(kv->value)),
+    const struct ledger_record record = {.put = run_value_put(PB_BYTES(kv->value)),
                                          .value_hash = hash64_bytes(0, PB_BYTES(kv->value)),
                                          .mod = kv->mod_revision,
                                          .create = kv->create_revision,

@@ -41,8 +41,6 @@ struct ledger_cell run_ledger_find(struct run *r, const struct Api__KeyValue *kv
 void run_ledger_show(struct run *r, struct ledger_cell at, const struct Api__KeyValue *kv,
                      struct ledger_witness who);
 void run_ledger_show_delete(struct run *r, struct ledger_cell at, struct ledger_witness who);
-/* Returns the number of the put that wrote a value. */
-uint64_t run_ledger_put_of(struct bytes value);
 
 /* run_rights.c */
 struct caller run_root(const struct run *r);                   /* nobody in a run without users */

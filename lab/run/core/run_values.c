@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -23,6 +24,7 @@ void run_values_init(struct run_values *v)
 {
     *v = (struct run_values) {0};
     map_init(&v->seen, SEEN_MAX);
+    map_init(&v->repeated, SEEN_MAX);
     buf_init(&v->texts[0], SIZE_MAX / 4);
     buf_init(&v->texts[1], SIZE_MAX / 4);
 }
@@ -30,6 +32,8 @@ void run_values_init(struct run_values *v)
 void run_values_release(struct run_values *v)
 {
     map_release(&v->seen);
+    map_release(&v->repeated);
+    free(v->writes);
     buf_release(&v->texts[0]);
     buf_release(&v->texts[1]);
 }
@@ -108,6 +112,16 @@ uint64_t run_value_number(struct run *r, struct run_key key, struct bytes bytes)
     return ours ? value : 0;
 }
 
+/* A value begins with the number of its put, and a list ends with it. */
+uint64_t run_value_put(struct bytes value)
+{
+    uint64_t put = 0;
+    for (size_t i = 0; i < value.size && value.data[i] != ':'; i++) {
+        put = value.data[i] == ',' ? 0 : put * 10 + (uint64_t) (value.data[i] - '0');
+    }
+    return put;
+}
+
 /* The number is kept as the pointer, one more of it as 0 is none; a full map compares no more.
  * False: another one is there. */
 static bool keep_number(struct map *m, uint64_t id, uint64_t number, uint64_t *ret_had)
@@ -122,15 +136,16 @@ static bool keep_number(struct map *m, uint64_t id, uint64_t number, uint64_t *r
 }
 
 /* A value is written once, so whoever sees it sees it at one revision (K2), and what a key holds at
- * a revision is the same for everybody (K4). */
-void run_saw_number(struct run *r, struct run_key key, int64_t revision, uint64_t value)
+ * a revision is the same for everybody (K4). `put` has made the value. */
+static void saw(struct run *r, uint64_t put, struct run_key key, int64_t revision, uint64_t value)
 {
     char text[KEY_SIZE + 1] = "";
     uint64_t place = (uint64_t) key.space << KEY_BITS | key.number;
     uint64_t by_value = hash64_mix(value, place) | UINT64_C(1) << 63;
     uint64_t by_revision = place << REVISION_BITS ^ (uint64_t) revision;
     uint64_t had = 0;
-    if (!keep_number(&r->values->seen, by_value, (uint64_t) revision, &had)) {
+    if (!keep_number(&r->values->seen, by_value, (uint64_t) revision, &had) &&
+        map_get(&r->values->repeated, put) == NULL) {
         ERR_IGNORE((int) run_key_text(text, key).size);
         run_fail(r, "K2",
                  "key %s has value %" PRIu64 " at revision %" PRId64 " and had it at %" PRIu64,
@@ -153,5 +168,10 @@ void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes v
     if (number == 0) {
         run_fail(r, "P2", "revision %" PRId64 " has a value that nobody wrote", revision);
     }
-    run_saw_number(r, key, revision, number);
+    saw(r, run_value_put(value), key, revision, number);
+}
+
+void run_saw_number(struct run *r, struct run_key key, int64_t revision, uint64_t value)
+{
+    saw(r, value, key, revision, value);
 }

@@ -26,11 +26,23 @@ struct run_key {
     uint32_t number;
 };
 
+/* A write in a client's session. */
+struct run_write {
+    uint64_t name;   /* from run_write_name */
+    uint32_t number; /* in the history, or UINT32_MAX for a compaction */
+    struct run_key key;
+    uint64_t value;
+};
+
 struct run_values {
     uint64_t last;          /* the number of the last value that a workload has taken */
     int64_t revision_floor; /* the highest revision in an answer to an operation of the history */
     struct map seen;        /* from a key and its mod revision to the value, and back */
     struct buf texts[2];    /* scratch space for run_value_text */
+
+    struct map repeated;      /* the numbers of the values that run_log_repeated has excused */
+    struct run_write *writes; /* those that it may have to excuse */
+    uint32_t writes_count, writes_capacity;
 };
 
 void run_values_init(struct run_values *v);
@@ -44,9 +56,14 @@ struct bytes run_value_text(const struct run *r, struct buf *out, struct run_key
                             uint64_t value);
 /* Returns the number of a value, or 0 if no workload has written it. */
 uint64_t run_value_number(struct run *r, struct run_key key, struct bytes bytes);
+/* Returns the number of the put that wrote a value. */
+uint64_t run_value_put(struct bytes value);
 
 /* These fail the run if nobody wrote the value, or if somebody saw it otherwise (P2, K2, K4). */
 void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value);
 void run_saw_number(struct run *r, struct run_key key, int64_t revision, uint64_t value);
+
+/* Remembers the write for run_log_repeated. */
+void run_write_sent(struct run *r, struct run_write write);
 
 #endif

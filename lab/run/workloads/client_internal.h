@@ -28,7 +28,6 @@ struct run_op {
     uint8_t variant; /* TXN: enum txn_variant */
     bool final;      /* one of the reads of the end */
     bool unknown;    /* a write that may have been applied, or may yet be */
-    bool futile;     /* CAS: it expects its own new value, and so never succeeds */
     struct run_key key;
     uint32_t attempts;
     uint64_t value;         /* numbers of the values it writes: this and, for TXN, the next */

@@ -205,7 +205,7 @@ static void run_ledger_answer(struct run *r, const struct run_client *c, const s
     } else if (op->kind == SCENARIO_OP_DEL) {
         run_ledger_show(r, at, NULL, who);
     } else if (run_op_writes(op)) {
-        const struct ledger_record found = {.put = run_ledger_put_of(told->keys[0].value)};
+        const struct ledger_record found = {.put = run_value_put(told->keys[0].value)};
         ledger_compare_failed(l, op->value, told->keys[0].there ? &found : NULL, who);
     }
 }

@@ -105,7 +105,7 @@ static void run_ledger_send(struct run *r, const struct run_client *c)
     if (op->kind == SCENARIO_OP_APPEND) {
         const char *list = c->list_text[op->key.number];
         request.conditional = true;
-        request.expected = list == NULL ? 0 : run_ledger_put_of(bytes_str(list));
+        request.expected = list == NULL ? 0 : run_value_put(bytes_str(list));
     } else if (op->kind == SCENARIO_OP_TXN) {
         request.partner = op->value + 1;
         ledger_send_put(l, request.partner,
@@ -220,6 +220,5 @@ void run_op_begin(struct run *r, struct run_client *c)
         r->values->last += op->kind == SCENARIO_OP_TXN ? 1 : 0;
     }
     op->expected = op->kind == SCENARIO_OP_CAS ? c->known[op->key.number] : 0;
-    op->expected = op->futile ? op->value : op->expected;
     record(r, c);
 }

@@ -139,20 +139,13 @@ static uint8_t choose_kind(struct run *r, struct run_client *c)
     return SCENARIO_OP_PUT; /* an empty mix */
 }
 
-/* A session that the table forgot begins anew with 1: such a write is not safe to repeat. */
-static bool may_be_forgotten(const struct run *r, uint64_t sequence)
-{
-    return sequence == 1 &&
-           r->scenario->options[OPTION_SESSIONS] < scenario_ample_sessions(r->scenario);
-}
-
 /* K2: whoever asks again for what was done, though more was done since, gets the first answer. */
 static bool choose_past(struct run *r, struct run_client *c)
 {
     bool kept = c->past.sequence != 0 && c->past.sequence + PAST_MAX > c->sequence &&
                 c->past.sequence < c->sequence;
     if (!kept || r->phase == PHASE_STRICT || !rng_chance(&c->rng, 1, PAST_ONE_IN) ||
-        may_be_forgotten(r, c->past.sequence)) {
+        (c->past.sequence == 1 && run_evicts_sessions(r->scenario))) {
         return false;
     }
     c->op = c->past;
@@ -160,14 +153,28 @@ static bool choose_past(struct run *r, struct run_client *c)
     return true;
 }
 
+static void new_session(struct run_client *c)
+{
+    c->session = SESSION_CLIENT_BIT | (((c->session >> 16 & 0xffffffff) + 1) << 16) | (c->id + 1);
+    c->sequence = 1;
+    c->past.sequence = 0;
+}
+
+/* Like `synod put`, every other client opens a session for each write. That matters only where it
+ * evicts sessions, which fails calls, so a script that expects answers goes without it. */
+static bool opens_many_sessions(const struct run *r, const struct run_client *c)
+{
+    return c->session != 0 && c->id % 2 == 0 && run_evicts_sessions(r->scenario) &&
+           r->scenario->answers_us == 0;
+}
+
 static void choose(struct run *r, struct run_client *c)
 {
     struct run_op *op = &c->op;
     uint8_t space = KEY_REGISTER;
     *op = (struct run_op){.kind = choose_kind(r, c)};
-    if (c->session != 0 && may_be_forgotten(r, c->sequence) && run_op_writes(op)) {
-        /* A node may propose it twice, so the session opens with a write that changes nothing. */
-        *op = (struct run_op){.kind = SCENARIO_OP_CAS, .futile = true};
+    if (opens_many_sessions(r, c)) {
+        new_session(c);
     }
     if (op->kind == SCENARIO_OP_APPEND) {
         space = KEY_LIST;
@@ -317,6 +324,10 @@ static void call(struct run *r, struct run_client *c)
     run_count(r, COUNT_CALLS);
     call.tag = run_op_encode(r, c, local);
     call.request = buf_bytes(&r->request);
+    if (call.session != 0 && c->op.sequence == 0) {
+        run_write_sent(r, (struct run_write){run_write_name(call.session, call.sequence),
+                                             c->op.number, c->op.key, c->op.value});
+    }
     r->world->ops->call(r->world, &call);
 }
 
@@ -383,13 +394,6 @@ static void begin_any(struct run *r, struct key_clients *all)
 
 /* Ends of calls. */
 
-static void new_session(struct run_client *c)
-{
-    c->session = SESSION_CLIENT_BIT | (((c->session >> 16 & 0xffffffff) + 1) << 16) | (c->id + 1);
-    c->sequence = 1;
-    c->past.sequence = 0;
-}
-
 /* Ends an operation that has not been carried out, as far as the client knows. */
 static void drop_op(struct run *r, struct run_client *c)
 {
@@ -420,8 +424,7 @@ static bool may_retry(const struct run *r, struct run_client *c)
     if (op->final || r->phase == PHASE_STRICT) {
         return !op->unknown;
     }
-    if (op->attempts >= ATTEMPTS_MAX ||
-        (op->unknown && (c->session == 0 || may_be_forgotten(r, c->sequence)))) {
+    if (op->attempts >= ATTEMPTS_MAX || (op->unknown && c->session == 0)) {
         return false;
     }
     return rng_chance(&c->rng, r->scenario->retry_percent, 100);

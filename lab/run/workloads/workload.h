@@ -62,6 +62,7 @@ struct workload *watch_streams_new(struct run *r);
 struct workload *lease_holders_new(struct run *r);
 struct workload *auth_users_new(struct run *r);
 struct workload *probes_new(struct run *r);
+struct workload *health_probes_new(struct run *r);
 
 /* Returns the time within which all leases of the holders end, in a cluster that is well. */
 uint64_t run_leases_bound_us(const struct run *r);
