@@ -414,6 +414,8 @@ void sim_read(struct world *w, uint32_t stream, uint64_t responses);
 
 /* Draws whether a fetch or a flush meets the node's damage, and tells the replica if it does. */
 bool sim_rot_fails_job(struct sim *sim, struct node *n, uint32_t one_in);
+/* A flush has met a flipped bit that the start did not notice. This enters the node. */
+void sim_rot_flip_met(struct sim *sim, struct node *n);
 void sim_rot_job_done(struct sim *sim, struct node *n, struct snapshot_job *job);
 void sim_rot_scrubbed(struct sim *sim, struct node *n);
 /* Begins a scrub that is wanted, and stops a node that may rebuild its state. */

@@ -244,6 +244,12 @@ static void state_done(struct sim *sim, struct node *n)
     struct sim_disk_counts before = counts_of(n);
     sim_disk_lie(n->disk, sim->now_us < n->lies_until_us);
     int err = failed_call(sim, n, &before, state_perform(n));
+    if (err == ERR_CORRUPT && n->harmed[SCENARIO_FILE_STATE]) {
+        sim_rot_flip_met(sim, n);
+        replica_flush_failed(n->replica);
+        sim_node_leave(sim, n);
+        return;
+    }
     if (err != OK) {
         sim_node_fatal(sim, n, err, "a state write");
         return;

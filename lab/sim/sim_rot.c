@@ -33,6 +33,14 @@ bool sim_rot_fails_job(struct sim *sim, struct node *n, uint32_t one_in)
     return fails;
 }
 
+void sim_rot_flip_met(struct sim *sim, struct node *n)
+{
+    n->rot.present = n->rot.job_failed = n->disk_troubled = true;
+    n->rot.rebuilds = true; /* This damage outlasts the faults. */
+    sim_node_enter(sim, n);
+    set_found(n, true);
+}
+
 void sim_rot_job_done(struct sim *sim, struct node *n, struct snapshot_job *job)
 {
     if (job->kind == SNAPSHOT_READ && is_met(sim, n, job->last ? 1 : 4)) {
