@@ -296,6 +296,13 @@ int log_append(struct log *l, const struct entry *entry)
     return OK;
 }
 
+void log_widen(struct log *l)
+{
+    if (!log_has_room(l, l->last + 1)) {
+        (void) window_extend(l, l->last + 1);
+    }
+}
+
 void log_truncate(struct log *l, uint64_t from)
 {
     ASSERT(from > l->commit); /* Raft 5.3: committed entries are never removed */

@@ -78,6 +78,9 @@ bool log_has_room(const struct log *l, uint64_t index);
  * its commit only (Raft 5.4.2). */
 MUST_USE int log_append(struct log *l, const struct entry *entry);
 
+/* Makes room for the next log_append, even if the window is full. */
+void log_widen(struct log *l);
+
 /* Raft: drops [from, last]. from > commit is asserted (Raft 5.3: committed entries are never
  * removed). */
 void log_truncate(struct log *l, uint64_t from);

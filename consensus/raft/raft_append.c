@@ -80,6 +80,11 @@ uint64_t raft_merge(struct raft *r, const struct message *m)
             engine_mark(&r->base, MARK_RAFT_CONFLICT_TRUNCATE);
             cut(r, entry->index);
         }
+        /* Raft 5.4.2: only the leader's no-op commits what it has inherited, so all of that must
+         * fit, even if the leader's window is wider than this one. */
+        if (m->type == MSG_RAFT_APPEND && entry->epoch < m->epoch && entry->index > m->commit) {
+            log_widen(log);
+        }
         if (log_append(log, entry) != OK) {
             engine_mark(&r->base, MARK_RAFT_APPEND_NO_ROOM);
             break; /* the window is full until more is applied: acknowledge what fits */

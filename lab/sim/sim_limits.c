@@ -7,11 +7,10 @@
 
 enum { DOUBLINGS_MAX = 10 };
 
-/* OPTION_LOG_SLOTS is missing: a Raft follower's window must reach a new leader's first entry. */
 static const enum scenario_option LIMITS[] = {
-    OPTION_LOG_MEMORY, OPTION_BATCH_COMMANDS, OPTION_BATCH_BYTES,
-    OPTION_INFLIGHT,   OPTION_MESSAGE_BYTES,  OPTION_CALL_BYTES,
-    OPTION_APPLY_LAG,  OPTION_UNWRITTEN,      OPTION_PEER_QUEUE,
+    OPTION_LOG_MEMORY, OPTION_LOG_SLOTS,     OPTION_BATCH_COMMANDS, OPTION_BATCH_BYTES,
+    OPTION_INFLIGHT,   OPTION_MESSAGE_BYTES, OPTION_CALL_BYTES,     OPTION_APPLY_LAG,
+    OPTION_UNWRITTEN,  OPTION_PEER_QUEUE,
 };
 
 uint64_t sim_limits_draw(const struct scenario *s, struct replica_options *o)
