@@ -84,6 +84,20 @@ TEST(test_forward_timer_sends_only_probes_and_ever_more_rarely)
     assert_int_equal(node_status().retries, 0);
 }
 
+TEST(test_forward_wait_only_doubles_with_each_loss)
+{
+    start_as_follower();
+    assert_ok(put_large(1));
+    struct value *batch = forwarded();
+    for (uint32_t i = 0; i < 4; i++) {
+        node_pass((node.options.retry_us << i) - TICK_US);
+        assert_null(forwarded());
+        node_pass(UINT64_C(2) * TICK_US);
+        node_choose(only_a_probe());
+        assert_ptr_equal(forwarded(), batch);
+    }
+}
+
 /* K2: the same value is sent again, and the probe changes nothing. */
 TEST(test_forward_that_a_probe_has_overtaken_is_sent_again_and_applied_once)
 {
