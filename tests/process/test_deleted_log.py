@@ -39,6 +39,9 @@ def test_nodes_without_a_log_are_no_part_of_a_quorum(engine):
         assert b"sound: let it heal, or run 'synod member replace n2" in c.cli("why").stdout
         assert synod("put", "k", "lost", "--endpoints", c[1].endpoint, "--timeout", "1s").returncode != OK
         assert c.running() == [1, 2, 3]
+        c[1].stop()  # No backup works without a leader, but the other command of the advice does.
+        c[2].says("get --prefix '' --consistency s")
+        assert c.cli("get", "--prefix", "", "--consistency", "s", node=2).stdout.split() == [b"k", b"v"]
 
 
 @pytest.mark.parametrize("store", STORES)

@@ -2,6 +2,7 @@
 """D14 on every store: following the advice of `synod repair plan` keeps every acknowledged write that is still
 readable, and never leads in a circle."""
 
+import base64
 import os
 import re
 import shutil
@@ -130,3 +131,17 @@ def test_only_a_valid_file_written_proves_that_nothing_is_lost(c):
         result = plan(c[3], c[2])
         assert result.returncode == OK, result
         assert b"Try to start them" in result.stdout
+
+
+def test_release_leaves_a_state_that_is_ahead_of_its_log_to_repair(c):
+    DAMAGES["old_log"](c)
+    for _ in range(2):  # A refusal changes nothing.
+        result = synod("release", "--data-dir", c[2].data_dir, "--accept-loss")
+        assert result.returncode == REFUSED and b"synod repair plan" in result.stderr, result
+
+
+def test_without_any_log_the_advice_leads_to_the_keys_of_a_state(c):
+    for i in 2, 3:
+        shutil.rmtree(Path(c[i].data_dir, "log"))
+    assert b"'synod dump state'" in plan(c[2], c[3]).stderr
+    assert synod("dump", "state", "--data-dir", c[2].data_dir).stdout.count(base64.b64encode(b"new-entry")) == KEYS

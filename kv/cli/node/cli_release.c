@@ -8,6 +8,7 @@
 #include "kv/datadir/layout.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/log/logstore.h"
+#include "kv/offline/survivor_files.h"
 
 enum { RELEASE_DATA_DIR, RELEASE_ACCEPT_LOSS };
 
@@ -54,6 +55,12 @@ static int release(struct cli *cli, const char *dir, struct logstore *log, bool 
                         error_line(&cli->failure).text);
     } else if (!recovery.condemned) {
         cli_print(cli, "node %u is not kept out by its log; nothing to release\n", identity->node);
+    } else if (survivor_state_find(dir, log).applied > recovery.last) {
+        code = cli_fail(cli, CLI_REFUSED,
+                        "the state in %s has writes that its log lacks, so a release would not let "
+                        "it start; nothing was changed; if the other nodes have no quorum, release "
+                        "none of them: 'synod repair plan' keeps these writes",
+                        dir);
     } else if (!accepted) {
         tell(cli, dir, identity, &recovery);
         code = cli_fail(cli, CLI_REFUSED,

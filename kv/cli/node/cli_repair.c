@@ -49,7 +49,8 @@ static void tell_members(struct cli *cli, const struct node_repair *n)
             cli_print(cli, "  its state had reached index %" PRIu64 ", but is damaged too\n",
                       n->lost_states[i]);
         } else if (s->unverified && !s->damaged) {
-            cli_print(cli, "  it has no valid file 'written', so its log may have lost its end\n");
+            cli_print(cli,
+                      "  no file 'written' vouches for its log, which may have lost its end\n");
         }
     }
     if (n->repair.voters_left > voters.count / 2) {
@@ -63,7 +64,8 @@ static void tell_members(struct cli *cli, const struct node_repair *n)
         cli_print(
             cli,
             "Such a member may hold later writes. If its directory still exists, add it to\n"
-            "this command, even if the node does not start because its log is damaged.\n");
+            "this command, even if the node does not start because its log is damaged. Leave\n"
+            "it out only if this command has refused it.\n");
     }
 }
 
