@@ -252,7 +252,7 @@
       TO(replica.consensus.reads_max), "maximum reads waiting for their read point")               \
     N(limits, frame_bytes_max, CONFIG_SIZE, 4 * CONFIG_MIB, CONFIG_GIB, 8 * CONFIG_MIB, AT_START,  \
       TO(transport.frame_size_max),                                                                \
-      "maximum size of a message from a peer before the bootstrap; members may send up to 1GiB")   \
+      "maximum size of a message that this node creates; those of members may have up to 1GiB")    \
     N(limits, peer_queue_bytes_max, CONFIG_SIZE, 4 * CONFIG_MIB, 64 * CONFIG_GIB,                  \
       DEFAULT_PEER_QUEUE_BYTES, AT_START, TO(transport.queue_bytes_max),                           \
       "maximum size of the send queue of one peer")                                                \
