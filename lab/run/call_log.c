@@ -52,7 +52,7 @@ double *call_log_latencies(const struct call_log *log, const struct call_filter 
     for (size_t i = 0; i < log->count; i++) {
         const struct logged_call *call = &log->calls[i];
         bool waited = call_is_answered(call) || call->outcome == CALL_TIMED_OUT;
-        if (waited && is_selected(filter, call)) {
+        if (waited && !call->repeated && is_selected(filter, call)) {
             latencies[count++] = (double) (call->end_us - call->start_us);
         }
     }

@@ -32,7 +32,10 @@ struct logged_call {
     uint8_t kind;    /* enum scenario_op_kind */
     uint8_t outcome; /* enum call_outcome */
     bool writes;
-    bool repeated;  /* it repeats an answered put, to test the session */
+    /* It repeats an answered put to test the session. That takes a client's turn, so it counts as
+     * an operation. But the first copy may answer it, so it has no latency, and `writes` is false.
+     */
+    bool repeated;
     bool expired;   /* the log has refused its session, which shows no outage */
     bool retried;   /* another call went on with its operation */
     bool uncertain; /* its operation is a write that may have been applied without an answer */
@@ -59,12 +62,12 @@ static inline bool call_is_answered(const struct logged_call *call)
     return call->outcome == CALL_ANSWERED || call->outcome == CALL_CONFLICT;
 }
 
-/* Returns whether this write, if it is answered, shows that the cluster is up. Deletes, compactions
- * and repeated puts pass a full quota, so with a quota they show nothing. */
-static inline bool call_shows_service(const struct scenario *s, uint8_t kind, bool repeated)
+/* Returns whether an answered write of this kind shows that the cluster is up. Deletes and
+ * compactions pass a full quota, so with a quota they show nothing. */
+static inline bool call_shows_service(const struct scenario *s, uint8_t kind)
 {
     return s->options[OPTION_QUOTA] == 0 ||
-           (kind != SCENARIO_OP_DEL && kind != SCENARIO_OP_COMPACT && !repeated);
+           (kind != SCENARIO_OP_DEL && kind != SCENARIO_OP_COMPACT);
 }
 
 /* Selects the calls that start from from_us to to_us, both included. */

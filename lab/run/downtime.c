@@ -45,7 +45,7 @@ static void collect(struct search *p, const struct call_log *log)
             continue;
         }
         p->tried[p->tried_count++] = *call;
-        if (call_is_answered(call) && call->writes == p->writes) {
+        if (call_is_answered(call) && (call->writes == p->writes || call->repeated)) {
             p->answered[p->answered_count++] = *call;
         }
     }
@@ -159,8 +159,8 @@ static struct logged_call *served_calls(const struct record *r, size_t *ret_coun
     for (size_t i = 0; i < total; i++) {
         struct logged_call *call = &calls[count];
         *call = *record_call(r, i);
-        count += call->writes && call_is_answered(call) &&
-                 call_shows_service(r->scenario, call->kind, call->repeated);
+        count +=
+            call->writes && call_is_answered(call) && call_shows_service(r->scenario, call->kind);
     }
     qsort(calls, count, sizeof *calls, by_end);
     *ret_count = count;

@@ -187,23 +187,26 @@ static int compare_u64(const void *a, const void *b)
 static void fill_buckets(const struct record *r, struct measured *m)
 {
     uint64_t *bucketed = xcalloc(r->calls.count + 1, sizeof *bucketed); /* bucket << 32 | latency */
+    uint32_t timed[MEASURED_BUCKETS] = {0};
     size_t count = 0;
     for (size_t i = 0; i < r->calls.count; i++) {
         const struct logged_call *call = &r->calls.calls[i];
         uint64_t bucket = call->end_us / m->bucket_us;
         if (call_is_answered(call) && !call->retried && bucket < m->buckets) {
             m->ok[bucket]++;
-            bucketed[count++] = bucket << 32 | u64_min(call->end_us - call->start_us, UINT32_MAX);
+            bucketed[count] = bucket << 32 | u64_min(call->end_us - call->start_us, UINT32_MAX);
+            count += !call->repeated;
+            timed[bucket] += !call->repeated;
         }
     }
     qsort(bucketed, count, sizeof *bucketed, compare_u64);
     const uint64_t *at = bucketed;
-    for (uint32_t i = 0; i < m->buckets; at += m->ok[i++]) {
+    for (uint32_t i = 0; i < m->buckets; at += timed[i++]) {
         m->spreads[i] = (struct measured_spread){NAN, NAN, NAN};
-        if (m->ok[i] > 0) {
+        if (timed[i] > 0) {
             m->spreads[i].min_us = (float) (uint32_t) at[0];
-            m->spreads[i].median_us = (float) (uint32_t) at[m->ok[i] / 2];
-            m->spreads[i].max_us = (float) (uint32_t) at[m->ok[i] - 1];
+            m->spreads[i].median_us = (float) (uint32_t) at[timed[i] / 2];
+            m->spreads[i].max_us = (float) (uint32_t) at[timed[i] - 1];
         }
     }
     free(bucketed);

@@ -343,3 +343,11 @@ TEST(test_calibration_waiting_for_voters_is_not_slow_settling)
     assert_true(m.red);
     assert_null(strstr(m.text, "settled"));
 }
+
+/* Clients repeat their last put now and then, even if that was one of the preload. */
+TEST(test_calibration_repeated_puts_are_operations_without_a_latency)
+{
+    play("raft", 3, "length 12s\nclients 8 keys 64 preload 2s think 100ms\nmix local 1");
+    assert_true(isnan(m.values[MEASURE_PUT_P50]));
+    expect_between(MEASURE_THROUGHPUT, 79, 81);
+}

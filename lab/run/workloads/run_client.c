@@ -267,7 +267,8 @@ static void log_start(struct run *r, const struct run_client *c)
                                                         .node = (uint8_t) c->node,
                                                         .kind = c->op.kind,
                                                         .repeated = c->op.sequence != 0,
-                                                        .writes = run_op_writes(&c->op)});
+                                                        .writes = run_op_writes(&c->op) &&
+                                                                  c->op.sequence == 0});
 }
 
 static void log_end(struct run *r, const struct run_client *c, enum call_outcome outcome)
@@ -317,7 +318,7 @@ static void call(struct run *r, struct run_client *c)
              c->abandoned ? rng_between(&c->rng, 0, call.timeout_us / 4)
                           : call.timeout_us + PATIENCE_US);
     if (!local && c->preloads == 0) {
-        bool shows_service = call_shows_service(r->scenario, c->op.kind, c->op.sequence != 0);
+        bool shows_service = c->op.sequence == 0 && call_shows_service(r->scenario, c->op.kind);
         availability_call(r->availability, c->id,
                           (struct awaited_call){call.node, call.writes, shows_service, run_now(r)});
     }
