@@ -135,9 +135,12 @@ def test_only_a_valid_file_written_proves_that_nothing_is_lost(c):
 
 def test_release_leaves_a_state_that_is_ahead_of_its_log_to_repair(c):
     DAMAGES["old_log"](c)
-    for _ in range(2):  # A refusal changes nothing.
-        result = synod("release", "--data-dir", c[2].data_dir, "--accept-loss")
-        assert result.returncode == REFUSED and b"synod repair plan" in result.stderr, result
+    for flags, code in ([], REFUSED), (["--accept-loss"], OK):
+        result = synod("release", "--data-dir", c[2].data_dir, *flags)
+        assert result.returncode == code and b"synod repair plan" in result.stdout, result
+    heir, *others = follow_advice([c[3], c[2]])
+    repair(c, heir, *others)
+    assert c.cli("get", "--prefix", "", node=heir.id).stdout.count(b"new-entry-") == KEYS
 
 
 def test_without_any_log_the_advice_leads_to_the_keys_of_a_state(c):

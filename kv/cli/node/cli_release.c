@@ -55,12 +55,6 @@ static int release(struct cli *cli, const char *dir, struct logstore *log, bool 
                         error_line(&cli->failure).text);
     } else if (!recovery.condemned) {
         cli_print(cli, "node %u is not kept out by its log; nothing to release\n", identity->node);
-    } else if (survivor_state_find(dir, log).applied > recovery.last) {
-        code = cli_fail(cli, CLI_REFUSED,
-                        "the state in %s has writes that its log lacks, so a release would not let "
-                        "it start; nothing was changed; if the other nodes have no quorum, release "
-                        "none of them: 'synod repair plan' keeps these writes",
-                        dir);
     } else if (!accepted) {
         tell(cli, dir, identity, &recovery);
         code = cli_fail(cli, CLI_REFUSED,
@@ -70,6 +64,12 @@ static int release(struct cli *cli, const char *dir, struct logstore *log, bool 
                         logstore_last_error(log));
     } else {
         cli_print(cli, "node %u is released: start it as usual\n", identity->node);
+    }
+    if (code != CLI_LOCAL && survivor_state_find(dir, log).applied > recovery.last) {
+        cli_print(cli,
+                  "But its state has writes that its log lacks, so it can only heal from a quorum\n"
+                  "of the other nodes. If they have none, do not start this node or release any\n"
+                  "other: 'synod repair plan' keeps these writes.\n");
     }
     logstore_recovery_release(&recovery);
     return code;
