@@ -75,9 +75,8 @@ static void print_leaders(const struct story *story, const struct run_result *r,
         (void) fprintf(out, "  leaders    %" PRIu64 " elected%s", r->counts[COUNT_LEADERS],
                        r->counts[COUNT_CHANGES] > 0 ? " or appointed" : "");
     }
-    (void) fprintf(out, "; longest time without an answered write: %s%s\n",
-                   r->counts[COUNT_WRITES_OK] == 0 ? "always" : gap,
-                   story->measured != NULL ? " (clients only)" : "");
+    (void) fprintf(out, "; longest time without an answered write: %s\n",
+                   r->counts[COUNT_WRITES_OK] == 0 ? "always" : gap);
 }
 
 static void print_downtime(const struct story *story, const struct run_result *r, FILE *out)

@@ -20,7 +20,7 @@ def compare(file, code):
 
 def test_cut_off_follower_is_green_and_the_waiting_clients_are_explained():
     file = script("at 4s isolate follower for 5s", "expect available within 2s")
-    expect(sim("run", file), GREEN, "(?s)downtime +none, measured with probes.*`sticky on`")
+    expect(sim("run", file), GREEN, r"(?s)answered write: [\d.]+s\n  downtime +none, measured .*`sticky on`")
     text, data, row = compare(file, GREEN)
     assert "waiting at an unreachable node" in text and "estimate" not in text
     assert "`sticky on`" in data["answer"]["notes"][0]
