@@ -122,6 +122,7 @@ void api_reply(struct api *a, const struct replica_reply *reply)
     struct api_call *call = api_find_call(a, reply->call);
     if (call != NULL) {
         if (call->submitted) { /* else it has many calls of the replica, and counts them itself */
+            call->wrote = reply->wrote;
             api_slow_end(call, &reply->stages, reply->err);
             api_share_count_result(call, reply->result);
             api_returned(call);

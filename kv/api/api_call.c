@@ -189,15 +189,23 @@ int api_refuse(struct api_call *call, int status, const char *format, ...)
     return OK;
 }
 
+void api_drop_response(struct api_call *call, int status, const char *text)
+{
+    char whole[512];
+    (void) snprintf(whole, sizeof whole, "%s%s", text,
+                    call->wrote ? "; the writes of the request have been applied" : "");
+    api_finish(call, call->wrote && call->session == 0 ? GRPC_FAILED_PRECONDITION : status, whole);
+}
+
 void api_refuse_size(struct api_call *call, uint64_t size)
 {
     char text[320];
     const size_t max = call->api->options.response_bytes_max;
     if (size == 0) {
-        api_finish(call, GRPC_RESOURCE_EXHAUSTED,
-                   "grpc: trying to send message larger than max: the node has too little memory "
-                   "for this response; set a limit, or read the keys in ascending order without "
-                   "filters; any writes of the request have been applied");
+        api_drop_response(call, GRPC_RESOURCE_EXHAUSTED,
+                          "grpc: trying to send message larger than max: the node has too little "
+                          "memory for this response; set a limit, or read the keys in ascending "
+                          "order without filters");
         return;
     }
     call->api->refused.answers++;
@@ -205,7 +213,7 @@ void api_refuse_size(struct api_call *call, uint64_t size)
                     "grpc: trying to send message larger than max (%" PRIu64 " vs. %zu): the "
                     "response would be about this large; read it in pages or by RangeStream%s",
                     size, max, max < INT32_MAX ? ", or raise limits.response_bytes_max" : "");
-    api_finish(call, GRPC_RESOURCE_EXHAUSTED, text);
+    api_drop_response(call, GRPC_RESOURCE_EXHAUSTED, text);
 }
 
 uint16_t api_format_of(const struct replica_status *status, uint32_t member)

@@ -108,6 +108,7 @@ struct api_call {
     bool half_closed;      /* the last request has come */
     bool submitted;        /* the replica owes an answer */
     bool read;             /* the request only reads */
+    bool wrote;            /* the request has changed keys */
     bool serializable;     /* the state of any node may answer the read */
     bool caught_up;        /* api_admit has waited for this node to catch up */
     struct list_node node; /* linked while a read, a keep-alive or a password waits for its turn */

@@ -233,4 +233,9 @@ void api_answer_large_take(struct api_call *call, struct state_result *result);
  * The size 0 means that the node has no memory for the answer. */
 void api_refuse_size(struct api_call *call, uint64_t size);
 
+/* Ends a call whose response cannot be sent. Client libraries retry `status`, so a request that has
+ * written gets FailedPrecondition instead. One with a session keeps `status`: its retry is applied
+ * only once, and Synod's client takes FailedPrecondition to mean that nothing has changed. */
+void api_drop_response(struct api_call *call, int status, const char *text);
+
 #endif

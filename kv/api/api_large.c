@@ -5,12 +5,14 @@
  * piece as the client reads. If the result is streamed, its records come from the replica in the
  * meantime (kv/replica/answer_feed.h). All such calls share what one turn may spend on them.
  */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "kv/api/api_internal.h"
 #include "kv/state/state_stream.h"
 #include "proto/pb_packer.h"
+#include "proto/refusal.h"
 
 enum {
     PIECE_BYTES = 16 * 1024,
@@ -32,7 +34,7 @@ struct api_large {
     bool written;
 };
 
-/* Ends the call, even inside its message. Unavailable says that a write may have been applied. */
+/* Ends the call, even inside its message. */
 static int give_up(struct api_call *call, int err)
 {
     const char *cause = "the history that it is read from has been compacted";
@@ -45,7 +47,10 @@ static int give_up(struct api_call *call, int err)
     } else if (err == ERR_UNREADABLE || err == ERR_CORRUPT) {
         cause = "this node's copy of the data is damaged; try another node";
     }
-    return api_refuse(call, GRPC_UNAVAILABLE, "the response was cut short: %s", cause);
+    char text[160];
+    (void) snprintf(text, sizeof text, REFUSAL_OWN "the response was cut short: %s", cause);
+    api_drop_response(call, GRPC_UNAVAILABLE, text);
+    return OK;
 }
 
 int api_large_work(struct api_large *l)

@@ -399,6 +399,7 @@ struct replica_reply {
     struct state_result *result;
     struct stages stages; /* of a read or write */
     size_t size;          /* with ERR_ANSWER_TOO_LARGE: that it would have, about */
+    bool wrote;           /* the request has changed keys, even if there is no result */
     /* In place of a result, for replica_change with OK or ERR_SUPERSEDED: the configuration that
      * followed `change.from`, or the one that was read. */
     struct {

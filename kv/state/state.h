@@ -102,6 +102,7 @@ uint64_t state_size_to_delete(const struct state *s);
 struct state_result {
     bool done;
     bool streamed;    /* its records are not in the response: see state_stream.h */
+    bool wrote;       /* this copy of the command has changed keys */
     bool heads_only;  /* The missing rows may be provided with empty values. */
     int err;          /* the request's own outcome (ERR_COMPACTED ...); a response only with OK */
     uint32_t missing; /* rows that the next step waits for */

@@ -40,6 +40,7 @@ static inline void request_run(const struct request *request, struct run *run)
     struct ProtobufCMessage *response = request->type->apply(run, request->message);
     ASSERT(!request->read || (run->next.sub == 0 && !run->paused));
     if (run->res != NULL && !run->paused) {
+        run->res->pub.wrote = run->next.sub > 0;
         result_respond(run->res, response);
     }
 }

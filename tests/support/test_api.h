@@ -36,7 +36,7 @@ enum { FRONT_OPEN = -1 };
 struct front_call {
     uint32_t id;
     int status; /* enum grpc_status, or FRONT_OPEN */
-    char text[128];
+    char text[512];
     uint32_t count;      /* of answers */
     struct list answers; /* not taken yet */
 };

@@ -401,3 +401,16 @@ TEST(test_answer_feeder_pressure_ends_only_the_answers_that_exceed_the_pool)
     assert_non_null(strstr(sorted->text, "too little memory"));
     assert_answer(plain, read_whole(TAG_RANGE, EVERY(.revision = KEYS + 1)));
 }
+
+TEST(test_answer_feeder_response_cut_after_a_write_invites_no_retry)
+{
+    node.options.results_bytes_max = 128 * 1024;
+    start();
+    const struct front_call *deaf =
+        stalled(CLIENT_TXN, API_TXN(API_THEN(API_OP(API_PUT("a", "1")), API_OP(SORTED(VERSION)),
+                                             API_OP(SORTED(MOD)))));
+    answer_feeder_set_pressure(replica_answer_feeder(node.replica), PRESSURE_CRITICAL);
+    pass_seconds(1);
+    resume(deaf);
+    assert_int_equal(deaf->status, GRPC_FAILED_PRECONDITION);
+}

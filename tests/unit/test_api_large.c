@@ -192,3 +192,24 @@ TEST(test_api_answer_beyond_the_limit_names_size_and_limit)
     assert_non_null(strstr(late->text, "larger than max (104"));
     assert_int_equal(late->status, GRPC_RESOURCE_EXHAUSTED);
 }
+
+TEST(test_api_answer_beyond_the_limit_invites_no_retry_of_an_applied_write)
+{
+    node.options.state.answer_bytes_max = 1100000;
+    front.options.response_bytes_max = 1000000;
+    start();
+    for (int64_t limit = 260; limit <= KEYS; limit += KEYS - 260) {
+        const struct front_call *wrote = front_unary(
+            CLIENT_TXN,
+            API_TXN(API_THEN(API_OP(API_PUT("a", "1")), API_OP(EVERY(.limit = limit)))));
+        const struct front_call *idle = front_unary(
+            CLIENT_TXN,
+            API_TXN(API_THEN(API_OP(API_DELETE("none")), API_OP(EVERY(.limit = limit)))));
+        front_settle();
+        assert_int_equal(wrote->status, GRPC_FAILED_PRECONDITION);
+        assert_non_null(strstr(wrote->text, "larger than max"));
+        assert_non_null(strstr(wrote->text, "have been applied"));
+        assert_int_equal(idle->status, GRPC_RESOURCE_EXHAUSTED);
+        assert_null(strstr(idle->text, "have been applied"));
+    }
+}

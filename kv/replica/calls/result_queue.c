@@ -70,15 +70,15 @@ void result_queue_discard(struct result_queue *q, struct state_result *result)
 
 static void reply(struct result_queue *q, struct call *call, struct state_result *result)
 {
-    if (result->err == OK) {
-        call_table_reply(q->calls, call, OK, result);
-        return;
+    const int err = result->err;
+    struct replica_reply *sent = call_table_reply(q->calls, call, err, err == OK ? result : NULL);
+    if (sent != NULL) {
+        sent->size = result->size;
+        sent->wrote = result->wrote;
     }
-    struct replica_reply *refusal = call_table_reply(q->calls, call, result->err, NULL);
-    if (refusal != NULL) {
-        refusal->size = result->size;
+    if (err != OK) {
+        result_queue_discard(q, result);
     }
-    result_queue_discard(q, result);
 }
 
 /* Rows in flight are in memory all at once, and go on being read when their client has gone. So
