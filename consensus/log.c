@@ -8,7 +8,7 @@
  *
  * Invariant: before.index = mem_first - 1
  * Invariant: last < end
- * Slots leave memory only from below, and only when stable and applied.
+ * Slots leave memory only from below, and only when stable and committed.
  */
 
 #include "consensus/log.h"
@@ -30,6 +30,7 @@ struct log {
     size_t memory;
     struct log_pos trimmed;
     struct log_pos before;
+    uint64_t base; /* slots up to here take no room in the window, applied or not */
     uint64_t end;
     uint64_t last;
     uint64_t commit;
@@ -219,10 +220,10 @@ void log_evict(struct log *l)
     }
 }
 
-/* The lowest index that must stay in memory. */
+/* The lowest index that takes room in the window. */
 static uint64_t floor_index(const struct log *l)
 {
-    return u64_max(l->before.index, u64_min(l->applied, l->stable)) + 1;
+    return u64_max(l->base, u64_min(l->applied, l->stable)) + 1;
 }
 
 bool log_has_room(const struct log *l, uint64_t index)
@@ -359,6 +360,14 @@ static bool stopped(const struct log *l)
 bool log_stopped(const struct log *l, struct entry *ret_entry)
 {
     return stopped(l) && log_entry(l, l->commit, ret_entry) == OK;
+}
+
+void log_evict_committed(struct log *l)
+{
+    while (l->memory > l->memory_max && l->before.index < u64_min(l->commit, l->stable) &&
+           !stopped(l)) {
+        evict_one(l);
+    }
 }
 
 void log_continue(struct log *l, const struct entry *entry)
@@ -511,6 +520,7 @@ int log_restore(struct log *l, const struct entry *entries, uint32_t count,
     }
     if (count > 0 && chosen_to > l->trimmed.index && entries[0].index > l->trimmed.index + 1) {
         l->before = (struct log_pos){.index = entries[0].index - 1, .epoch = 0};
+        l->base = l->before.index;
         l->end = entries[0].index;
         l->last = l->before.index;
         l->commit = l->before.index;
@@ -532,4 +542,10 @@ int log_restore(struct log *l, const struct entry *entries, uint32_t count,
     commit_advance(l);
     stable_advance(l);
     return l->commit >= chosen_to ? OK : ERR_INVALID;
+}
+
+void log_resume_at(struct log *l, uint64_t applied)
+{
+    log_apply_to(l, applied);
+    l->base = 0;
 }

@@ -87,7 +87,7 @@ void log_truncate(struct log *l, uint64_t from);
 
 /* Paxos: puts an accepted value into its slot, replacing one of a lower or equal epoch; opens holes
  * as needed. A CHOSEN slot keeps its value (only asserts that the value is the same); returns OK
- * then. Errors: ERR_LIMIT, ERR_COMPACTED (below mem_first: already chosen and applied). */
+ * then. Errors: ERR_LIMIT, ERR_COMPACTED (below mem_first: already chosen). */
 MUST_USE int log_accept(struct log *l, const struct entry *entry);
 
 /* Basic Paxos: raises the promise of one slot (lower ones are ignored). Errors: ERR_LIMIT,
@@ -134,6 +134,11 @@ void log_skip_to(struct log *l, struct log_pos pos);
  * the facade after each change of applied or stable. */
 void log_evict(struct log *l);
 
+/* Works like log_evict, and also drops committed values that are stable but not applied. It is for
+ * a caller that reads those back from the store. It makes no room in the window, so commit stays
+ * within slots_max of what is applied. */
+void log_evict_committed(struct log *l);
+
 /* The limit it was made with. */
 uint64_t log_slots_max(const struct log *l);
 
@@ -151,5 +156,9 @@ size_t log_memory(const struct log *l);
 MUST_USE int log_restore(struct log *l, const struct entry *entries, uint32_t count,
                          const struct slot_promise *promises, uint32_t promises_count,
                          uint64_t chosen_to);
+
+/* After log_restore: the state machine has applied this much. The window counts from there, even
+ * if the entries that were restored begin later. */
+void log_resume_at(struct log *l, uint64_t applied);
 
 #endif

@@ -489,19 +489,10 @@ static int open_existing(const struct node_data_options *o, struct node_data *da
     return err == OK ? read_state(o, data, error) : explain_mismatch(o, data, error);
 }
 
-/* An empty state gets the committed entries by loads: all at once might not fit into memory. */
 static int read_log(struct node_data *data, struct error *error)
 {
-    uint64_t from = data->damage == NULL ? state_applied(data->machine) : 0;
-    if (from == 0) {
-        int err = logstore_recover(data->log, UINT64_MAX, &data->recovery, error);
-        if (err != OK) {
-            return err;
-        }
-        from = u64_max(1, u64_min(data->recovery.hard.commit, data->recovery.last));
-        logstore_recovery_release(&data->recovery);
-    }
-    return logstore_recover(data->log, from, &data->recovery, error);
+    const uint64_t applied = data->damage == NULL ? state_applied(data->machine) : 0;
+    return logstore_resume(data->log, applied, &data->recovery, error);
 }
 
 static bool is_alone(const struct node_data *data)

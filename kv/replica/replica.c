@@ -120,13 +120,15 @@ static int engine_start(struct replica *r, const struct logstore_recovery *recov
     if (err != OK) {
         return ERR_CORRUPT;
     }
-    log_apply_to(ctx->log, applied);
+    if (applied > 0) { /* a node that rebuilds its state from the log goes on voting meanwhile */
+        log_resume_at(ctx->log, applied);
+    }
     ctx->stateless = applied < recovery->trimmed.index;
     /* K10: clients may have seen all that came before the join, also at this very address. */
     uint64_t joined = recovery->welcome.id != 0 ? recovery->welcome.sign.index : 0;
     state_check_require(&r->check, u64_max(log_commit(ctx->log), joined));
     r->reclaimer.evidence_index = u64_max(recovery->last, joined);
-    struct log_pos pos = {.index = state_durable(ctx->state)};
+    struct log_pos pos = {.index = state_durable(ctx->state), .epoch = recovery->applied_epoch};
     ERR_IGNORE(log_epoch_at(ctx->log, applied, &pos.epoch)); /* else the next flush knows it */
     flusher_reset(&r->flusher, pos);
     applier_reset(&r->applier, pos.epoch);
@@ -169,6 +171,8 @@ static void modules_connect(struct replica *r)
                                    .before_change = before_members_change,
                                    .on_peer_removed = on_peer_removed};
     r->mailbox = (struct mailbox) {USES(ctx), USES(members)};
+    r->to_apply = (struct log_cursor) {USES(ctx), USES(output), .load_id = LOAD_APPLIER};
+    r->to_foresee = (struct log_cursor) {USES(ctx), USES(output), .load_id = LOAD_LESSOR};
     r->meter = (struct link_meter) {USES(ctx), USES(members), USES(mailbox)};
     r->check = (struct state_check) {USES(ctx), USES(members)};
 
@@ -183,15 +187,16 @@ static void modules_connect(struct replica *r)
     r->reads = (struct read_queue) {USES(ctx),   USES(members), USES(mailbox), USES(check),
                                     USES(clock), USES(calls),   USES(fetcher), USES(results)};
     r->watches = (struct watch_feeder) {USES(ctx), USES(check), USES(fetcher)};
-    r->lessor = (struct lessor) {USES(ctx), USES(members), USES(calls), USES(writes)};
+    r->lessor =
+        (struct lessor) {USES(ctx), USES(members), USES(to_foresee), USES(calls), USES(writes)};
 
     r->flusher = (struct flusher) {USES(ctx), USES(output)};
     r->trimmer = (struct trimmer) {USES(ctx), USES(output), USES(flusher)};
     r->memory = (struct memory_monitor) {USES(ctx), USES(members), USES(meter), USES(writes)};
-    r->applier = (struct applier) {USES(ctx),    USES(output),  USES(check),
+    r->applier = (struct applier) {USES(ctx),    USES(check),
                                    USES(writes), USES(fetcher), USES(results),
                                    USES(reads),  USES(flusher), USES(trimmer),
-                                   USES(memory)};
+                                   USES(memory), USES(to_apply)};
     r->compactor = (struct compactor) {USES(ctx), USES(members), USES(calls), USES(writes)};
     r->verifier = (struct verifier) {USES(ctx)};
     r->disk = (struct disk_monitor) {USES(ctx),     USES(members), USES(calls),   USES(flusher),
@@ -348,6 +353,8 @@ void replica_free(struct replica *r)
     row_fetcher_release(&r->fetcher);
     write_queue_release(&r->writes);
     forward_queue_release(&r->forwards);
+    log_cursor_release(&r->to_foresee);
+    log_cursor_release(&r->to_apply);
     output_release(&r->output);
     mailbox_release(&r->mailbox);
     members_release(&r->members);
@@ -522,14 +529,17 @@ static int fail_on(struct replica *r, int err)
 int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entry_list *entries)
 {
     r->ctx.dirty = true;
-    if (!err_is_fatal(err) && load_id == LOG_READER_LOAD_ID) {
+    if (!err_is_fatal(err) && load_id == LOAD_LOG_READER) {
         log_reader_loaded(&r->log_reader, err, entries);
+        err = OK;
+    } else if (!err_is_fatal(err) && load_id == LOAD_LESSOR) {
+        (void) log_cursor_loaded(&r->to_foresee, entries); /* they may be applied and trimmed */
         err = OK;
     } else if (!err_is_fatal(err) && load_id % 2 == 0) {
         consensus_loaded(r->ctx.consensus, load_id / 2, err, entries->entries, entries->count);
         err = OK;
     } else if (!err_is_fatal(err)) {
-        err = applier_loaded(&r->applier, load_id, err, entries);
+        err = applier_loaded(&r->applier, err, entries);
     }
     entry_list_release(entries);
     return fail_on(r, err);
@@ -654,7 +664,7 @@ static void collect(struct replica *r)
     }
     for (uint32_t i = 0; i < ready.loads_count; i++) {
         struct load load = ready.loads[i];
-        load.id *= 2; /* the applier's are odd */
+        load.id *= 2; /* see enum load_id */
         output_add_load(&r->output, load);
     }
     for (uint32_t i = 0; i < ready.reads_count; i++) {
@@ -671,9 +681,9 @@ static void collect(struct replica *r)
 /* Whether nothing works on the state any more, so that a snapshot may replace it. */
 static bool at_rest(const struct replica *r)
 {
-    return !r->flusher.flushing && !applier_entry_open(&r->applier) && !r->applier.loading &&
-           map_size(&r->fetcher.fetches) == 0 && r->trimmer.in_flight == 0 &&
-           r->output.jobs_in_flight == 0;
+    return !r->flusher.flushing && !applier_entry_open(&r->applier) &&
+           r->to_apply.loading == 0 && map_size(&r->fetcher.fetches) == 0 &&
+           r->trimmer.in_flight == 0 && r->output.jobs_in_flight == 0;
 }
 
 /* Runs the engine, the state machine and the waiting calls until none makes progress, for at most
@@ -760,6 +770,7 @@ static int turn(struct replica *r)
     defragmenter_run(&r->defragmenter);
     trim(r);
     write_queue_stage_turn(&r->writes);
+    log_evict_committed(ctx->log); /* M1 */
     link_meter_run(&r->meter);
     r->clock.hindered[STAGE_QUEUE] = ctx->leader == 0 || !state_check_confirmed(&r->check);
     r->clock.hindered[STAGE_APPLY] = applier_waits_for_disk(&r->applier);

@@ -34,6 +34,8 @@ struct replica {
     struct mailbox mailbox;
     struct link_meter meter;
     struct output output;
+    struct log_cursor to_apply;
+    struct log_cursor to_foresee;
     struct state_check check;
 
     /* calls/: the way of a client's request. */

@@ -156,6 +156,10 @@ struct node {
     struct sim_space space;
     struct sim_rot rot;
     uint64_t joined_index; /* of the stop-sign in its welcome; 0 for a founder */
+    struct {
+        uint64_t inherited; /* entries up to here do not count against the window (M1) */
+        uint64_t epoch;     /* of the last entry of the log */
+    } backlog;
     bool harmed[SCENARIO_FILE_STATE + 1]; /* by enum scenario_file: a fault has hit it */
     struct sim_disk_image *saved;
     struct node_key saved_key;

@@ -1,9 +1,12 @@
 /* sim_limits.c - see sim_limits.h. */
 #include "lab/sim/sim_limits.h"
 
+#include <inttypes.h>
+
 #include "base/mem.h"
 #include "base/rng.h"
 #include "kv/replica/replica.h"
+#include "lab/sim/sim_internal.h"
 
 enum { DOUBLINGS_MAX = 10 };
 
@@ -30,4 +33,40 @@ uint64_t sim_limits_draw(const struct scenario *s, struct replica_options *o)
     scenario_release(&usual);
     scenario_replica_options(&own, o);
     return own.options[OPTION_PEER_QUEUE];
+}
+
+void sim_limits_check_backlog(struct sim *sim, struct node *n, bool starting)
+{
+    const struct log *log = replica_log(n->replica);
+    const struct replica_options *o = replica_current_options(n->replica);
+    const struct state *state = replica_state(n->replica);
+    const uint64_t commit = log_commit(log);
+    /* A start needs the last committed entry, whatever its size. */
+    if (log_mem_first(log) < u64_min(commit, log_stable(log)) &&
+        log_memory(log) > o->log_memory_max) {
+        run_fail(sim->run, "M1",
+                 "node %u keeps %zu bytes of its log in memory, and its limit is %zu", n->number,
+                 log_memory(log), o->log_memory_max);
+    }
+    /* A node inherits a backlog from its disk, from the time without a state, and from a new
+     * leader, who must commit all entries of earlier epochs and one of its own. */
+    const struct log_pos last = log_last_pos(log);
+    const bool new_epoch = last.epoch != n->backlog.epoch;
+    n->backlog.epoch = last.epoch;
+    if (starting || state_applied(state) < log_applied(log)) {
+        n->backlog.inherited = last.index;
+    }
+    if (last.index <= u64_max(state_applied(state), n->backlog.inherited) + o->log_slots_max) {
+        return;
+    }
+    struct replica_status status;
+    replica_status(n->replica, &status);
+    if (new_epoch || last.epoch < status.consensus.epoch) {
+        n->backlog.inherited = last.index;
+    } else {
+        run_fail(sim->run, "M1",
+                 "node %u has logged entry %" PRIu64 " and applied entry %" PRIu64
+                 ", which is too far behind for %" PRIu64 " slots",
+                 n->number, last.index, state_applied(state), o->log_slots_max);
+    }
 }

@@ -14,4 +14,10 @@
  * many bytes each lane of that node's links may queue. */
 uint64_t sim_limits_draw(const struct scenario *s, struct replica_options *o);
 
+struct sim;
+struct node;
+
+/* Checks the limits on a node's unapplied entries (M1), at its start and after each turn. */
+void sim_limits_check_backlog(struct sim *sim, struct node *n, bool starting);
+
 #endif

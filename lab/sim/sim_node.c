@@ -178,6 +178,7 @@ static void take_output(struct sim *sim, struct node *n)
         n->busy_until_us = sim->now_us + n->turn_us;
         replica_turn_took(n->replica, n->turn_us);
     }
+    sim_limits_check_backlog(sim, n, false);
     sim_io_judge(sim, n);
     sim_health_check(sim, n);
     sim_format_turn(sim, n);
@@ -352,7 +353,8 @@ static struct node_data_options data_options(struct sim *sim, struct node *n,
     };
 }
 
-static int make_replica(struct node *n, struct replica_options *options, struct node_data *data)
+static int make_replica(struct sim *sim, struct node *n, struct replica_options *options,
+                        struct node_data *data)
 {
     options->incarnation = data->incarnation;
     options->consensus.self = data->id;
@@ -361,6 +363,7 @@ static int make_replica(struct node *n, struct replica_options *options, struct 
     int err = replica_new(options, &data->recovery, data->machine, &n->replica);
     if (err == OK) {
         data->machine = NULL; /* the replica's now */
+        sim_limits_check_backlog(sim, n, true);
     }
     return err;
 }
@@ -448,7 +451,7 @@ void sim_node_start(struct sim *sim, struct node *n)
         err = observe(sim, n, &data, &error);
     }
     if (err == OK) {
-        err = make_replica(n, &options, &data);
+        err = make_replica(sim, n, &options, &data);
     }
     if (err == OK) {
         n->incarnation = data.incarnation;

@@ -376,6 +376,30 @@ TEST(test_logstore_paxos_holes_are_reported_as_they_are)
     assert_string_equal(test_logstore_read(t, 3, 4, 100000), "");
 }
 
+TEST(test_logstore_resume_leaves_the_backlog_on_disk_and_finds_holes_in_it)
+{
+    struct test_logstore *t = *state;
+    struct logstore_recovery found;
+    t->engine = ENGINE_PAXOS;
+    test_logstore_open(t, true);
+    test_logstore_append(t, 1, 1, 2);
+    test_logstore_append(t, 2, 4, 4);
+    test_logstore_append(t, 3, 5, 8);
+    test_logstore_append(t, 3, 10, 10);
+    struct log_write *w = log_write_new();
+    w->hard_set = true;
+    w->hard = (struct hard_state) {.epoch = 3, .commit = 8};
+    assert_ok(test_logstore_write(t, w));
+    test_logstore_open(t, false);
+    assert_int_equal(logstore_resume(t->log, 2, &found, NULL), ERR_CORRUPT);
+    test_logstore_open(t, false);
+    assert_ok(logstore_resume(t->log, 4, &found, NULL));
+    assert_int_equal(found.entries_count, 2);
+    assert_int_equal(found.entries[0].index, 8);
+    assert_int_equal(found.applied_epoch, 2);
+    logstore_recovery_release(&found);
+}
+
 TEST(test_logstore_promises_come_back)
 {
     struct test_logstore *t = *state;

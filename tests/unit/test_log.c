@@ -397,3 +397,42 @@ TEST(test_log_random_against_a_model)
     assert_true(last > 500);
     log_free(l);
 }
+
+TEST(test_log_evict_committed_frees_durable_entries_and_makes_no_room)
+{
+    struct log *l = log_new(1, 4, NOTHING);
+    struct log_write *w = log_write_new();
+    struct entry entry;
+    for (uint64_t i = 1; i <= 4; i++) {
+        assert_ok(append(l, 1));
+        assert_ok(log_entry(l, i, &entry));
+        log_write_add(w, &entry);
+    }
+    log_commit_to(l, 3);
+    log_mark_stable(l, w, 3);
+    log_evict(l);
+    assert_int_equal(log_mem_first(l), 1);
+    log_evict_committed(l);
+    assert_int_equal(log_mem_first(l), 3);
+    log_mark_stable(l, w, UINT64_MAX);
+    log_evict_committed(l);
+    assert_int_equal(log_mem_first(l), 4);
+    assert_int_equal(append(l, 1), ERR_LIMIT);
+    log_apply_to(l, 1);
+    assert_ok(append(l, 1));
+    log_write_free(w);
+    log_free(l);
+}
+
+TEST(test_log_resume_counts_the_window_from_what_is_applied)
+{
+    struct log *l = log_new(1, 4, NOTHING);
+    const struct entry entry = {.index = 9, .epoch = 1, .value = value_of(9)};
+    assert_ok(log_restore(l, &entry, 1, NULL, 0, 9));
+    assert_true(log_has_room(l, 12));
+    log_resume_at(l, 6);
+    assert_true(log_has_room(l, 10));
+    assert_false(log_has_room(l, 11));
+    value_unref(entry.value);
+    log_free(l);
+}

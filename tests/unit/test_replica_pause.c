@@ -173,6 +173,31 @@ TEST(test_replica_pause_committed_renewal_is_answered_unless_its_lease_may_end_f
     assert_int_equal(renewed(FIRST + 9), 6);
 }
 
+TEST(test_replica_pause_renewal_is_answered_behind_entries_that_have_left_memory)
+{
+    node.options.log_memory_max = 1;
+    start();
+    propose(FIRST, UINT64_MAX, API_DELETE("k/", API_TO("k/01")));
+    propose(FIRST + 1, UINT64_MAX, API_DELETE("k/", ALL_KEYS));
+    node_choose_next();
+    node_choose_next();
+    while (node_answer(FIRST) == NULL) {
+        (void) node_store_write();
+        turn_after(0);
+    }
+    assert_int_equal(log_memory(replica_log(node.replica)), 0);
+    turn_after(0);
+    assert_ok(node_load_done());
+    keep_alive(FIRST + 2, 7);
+    node_turn();
+    node_choose_next();
+    assert_int_equal(renewed(FIRST + 2), -1);
+    assert_ok(node_load_done());
+    turn_after(0);
+    assert_null(node_answer(FIRST + 1));
+    assert_int_equal(renewed(FIRST + 2), 2);
+}
+
 TEST(test_replica_pause_renewals_take_few_places_in_the_window)
 {
     start();

@@ -76,6 +76,7 @@ struct logstore_recovery {
     struct slot_promise *promises; /* from `from` on, ascending */
     uint32_t promises_count;
     struct log_ruler ruler; /* has seen the entries below `from` */
+    uint64_t applied_epoch; /* of the entry `applied` of logstore_resume, if below `from`; or 0 */
 };
 
 /* The key that the cluster knows this node by, if `id` is its own; none if it has not agreed on
@@ -152,6 +153,12 @@ MUST_USE int logstore_bump_incarnation(struct logstore *s, uint64_t *ret_incarna
  */
 MUST_USE int logstore_recover(struct logstore *s, uint64_t from,
                               struct logstore_recovery *ret_recovery, struct error *error);
+
+/* Works like logstore_recover, for a state that has applied this much. `from` is the last entry
+ * that is known to be committed, because all unapplied ones might not fit into memory (M1). A hole
+ * among those is damage under every engine. */
+MUST_USE int logstore_resume(struct logstore *s, uint64_t applied,
+                             struct logstore_recovery *ret_recovery, struct error *error);
 
 /* Whether `r`, which an earlier open of this log has recovered, still describes it. A write whose
  * sync had failed may have left the page cache since. It reads no entry. */

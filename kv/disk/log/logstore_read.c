@@ -499,7 +499,7 @@ static int measure_entry(struct logstore *s, const struct store_iter *it, struct
 
 /* Checks all entries and collects those from `from` on. */
 static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t from,
-                           struct logstore_recovery *r, struct error *error)
+                           uint64_t applied, struct logstore_recovery *r, struct error *error)
 {
     struct entry_list list = {.count = 0};
     uint64_t expected = r->trimmed.index + 1;
@@ -513,7 +513,8 @@ static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t f
         if (rc != OK || index == 0) {
             break;
         }
-        if (s->contiguous && !s->salvaged && index != expected) {
+        const bool to_replay = index - 1 > applied && expected < from;
+        if ((s->contiguous || to_replay) && !s->salvaged && index != expected) {
             rc = corrupt(s, error, LOGROW_ENTRY, expected, "is missing");
             break;
         }
@@ -529,6 +530,8 @@ static int recover_entries(struct logstore *s, struct store_iter *it, uint64_t f
         }
         if (index >= from) {
             entry_list_take(&list, entry);
+        } else if (index == applied) {
+            r->applied_epoch = r->ruler.end.pos.epoch;
         }
         r->last = index;
         expected = index + 1;
@@ -564,8 +567,8 @@ static int recover_promises(struct logstore *s, struct store_iter *it, uint64_t 
     }
 }
 
-int logstore_recover(struct logstore *s, uint64_t from, struct logstore_recovery *ret_recovery,
-                     struct error *error)
+static int recover(struct logstore *s, uint64_t from, uint64_t applied,
+                   struct logstore_recovery *ret_recovery, struct error *error)
 {
     struct logstore_recovery r = {
         .written = s->at.written,
@@ -592,7 +595,7 @@ int logstore_recover(struct logstore *s, uint64_t from, struct logstore_recovery
         log_ruler_init(&r.ruler, trimmed.pos);
     }
     if (rc == OK) {
-        rc = recover_entries(s, it, from, &r, error);
+        rc = recover_entries(s, it, from, applied, &r, error);
     }
     if (rc == OK) {
         rc = recover_promises(s, it, from, &r, error);
@@ -604,6 +607,21 @@ int logstore_recover(struct logstore *s, uint64_t from, struct logstore_recovery
     }
     *ret_recovery = r;
     return OK;
+}
+
+int logstore_recover(struct logstore *s, uint64_t from, struct logstore_recovery *ret_recovery,
+                     struct error *error)
+{
+    return recover(s, from, UINT64_MAX, ret_recovery, error);
+}
+
+int logstore_resume(struct logstore *s, uint64_t applied, struct logstore_recovery *ret_recovery,
+                    struct error *error)
+{
+    struct hard_state hard = {0};
+    int rc = logstore_load_hard(s, &hard, error);
+    const uint64_t from = u64_max(applied, u64_min(hard.commit, s->at.last));
+    return rc != OK ? rc : recover(s, from, applied, ret_recovery, error);
 }
 
 bool logstore_unchanged(struct logstore *s, const struct logstore_recovery *r)

@@ -82,7 +82,7 @@ static void foresee(struct lessor *l)
     struct entry entry;
     size_t bytes = 0;
     while (l->paused_command != 0 && bytes < FORESEE_BYTES && l->foreseen < log_commit(ctx->log) &&
-           log_entry(ctx->log, l->foreseen + 1, &entry) == OK) {
+           log_cursor_get(l->to_foresee, l->foreseen + 1, &entry) == OK) {
         const struct batch *batch = write_queue_applying(l->writes, entry.value);
         struct command command;
         size_t cursor = 0;
@@ -188,6 +188,7 @@ static uint64_t held_up_us(struct lessor *l)
         l->paused_command = command;
         l->paused_us = l->ctx->now_us;
         l->foreseen = state_applied(l->ctx->state);
+        log_cursor_release(l->to_foresee);
     }
     return l->ctx->now_us - l->paused_us;
 }

@@ -15,10 +15,12 @@
 #define SYNOD_KV_REPLICA_CALLS_LESSOR_H
 
 #include "kv/replica/calls/write_queue.h"
+#include "kv/replica/core/log_cursor.h"
 
 struct lessor {
     struct context *ctx;
     const struct members *members;
+    struct log_cursor *to_foresee;
     struct call_table *calls;
     struct write_queue *writes;
 

@@ -6,85 +6,39 @@
 #include "kv/state/mvcc/read_ahead.h"
 
 enum {
-    COMMANDS_MAX = 1024,      /* applied in one turn, give or take an entry */
-    TURN_STEPS = 4,           /* of the state machine's work in one turn, give or take a step */
-    LOAD_BYTES_MAX = 1 << 20, /* of the entries that are loaded at once */
+    COMMANDS_MAX = 1024, /* applied in one turn, give or take an entry */
+    TURN_STEPS = 4,      /* of the state machine's work in one turn, give or take a step */
 };
 
 void applier_reset(struct applier *a, uint64_t epoch)
 {
     ASSERT(!applier_entry_open(a));
-    ASSERT(!a->loading);
+    ASSERT(a->to_apply->loading == 0);
     a->epoch = epoch;
 }
 
 void applier_release(struct applier *a)
 {
-    entry_list_release(&a->loaded);
     value_unref(a->value);
 }
 
-/* Loading entries. */
-
-static void load(struct applier *a, uint64_t first)
+int applier_loaded(struct applier *a, int err, struct entry_list *entries)
 {
-    const struct context *ctx = a->ctx;
-    /* The entries in memory follow those that are not. */
-    uint64_t last = u64_min(log_commit(ctx->log), log_mem_first(ctx->log) - 1);
-    ASSERT(first <= last);
-    a->loading = true;
-    a->load_us = ctx->now_us;
-    a->load_id += 2;
-    output_add_load(a->output, (struct load) {.id = a->load_id | 1,
-                                              .first = first,
-                                              .last = last,
-                                              .bytes_max = LOAD_BYTES_MAX});
-}
-
-int applier_loaded(struct applier *a, uint64_t load_id, int err, struct entry_list *entries)
-{
-    ASSERT(a->loading);
-    ASSERT(load_id == (a->load_id | 1));
-    a->loading = false;
-    if (err != OK || entries->count == 0) {
+    if (!log_cursor_loaded(a->to_apply, entries)) {
         DIAG_ERROR("node %u: entries after %llu are committed but not in the log (%s)",
                    (unsigned) a->ctx->self, (unsigned long long) state_applied(a->ctx->state),
                    err_text(err));
         return ERR_CORRUPT;
     }
-    entry_list_release(&a->loaded);
-    a->loaded = *entries;
-    a->loaded_at = 0;
-    *entries = (struct entry_list) {0};
     return OK;
 }
-
-/* Finds an entry in memory or among the loaded ones, and borrows its value.
- * Errors: ERR_AGAIN (it is being loaded), ERR_CORRUPT. */
-static int entry_get(struct applier *a, uint64_t index, struct entry *ret_entry)
-{
-    while (a->loaded_at < a->loaded.count && a->loaded.entries[a->loaded_at].index < index) {
-        a->loaded_at++;
-    }
-    if (a->loaded_at < a->loaded.count && a->loaded.entries[a->loaded_at].index == index) {
-        *ret_entry = a->loaded.entries[a->loaded_at];
-        return OK;
-    }
-    int err = log_entry(a->ctx->log, index, ret_entry);
-    if (err == ERR_AGAIN && !a->loading) {
-        load(a, index);
-    }
-    return err == OK || err == ERR_AGAIN ? err : ERR_CORRUPT; /* a committed entry must exist */
-}
-
-/* Applying entries. */
 
 static int entry_begin(struct applier *a)
 {
     struct entry entry;
-    int err = entry_get(a, state_applied(a->ctx->state) + 1, &entry);
+    int err = log_cursor_get(a->to_apply, state_applied(a->ctx->state) + 1, &entry);
     if (err != OK) {
-        return err;
+        return err == ERR_AGAIN ? err : ERR_CORRUPT; /* a committed entry must exist */
     }
     log_ruler_add(&a->trimmer->ruler, (struct log_pos) {.index = entry.index, .epoch = entry.epoch},
                   entry.value->bytes.size);
@@ -132,11 +86,8 @@ static void look_ahead(struct applier *a)
 static const struct value *entry_peek(const struct applier *a, uint64_t index)
 {
     struct entry entry;
-    const uint64_t at = a->loaded.count == 0 ? 0 : index - a->loaded.entries[0].index;
-    if (at < a->loaded.count) {
-        return a->loaded.entries[at].value;
-    }
-    bool found = index <= log_commit(a->ctx->log) && log_entry(a->ctx->log, index, &entry) == OK;
+    bool found =
+        index <= log_commit(a->ctx->log) && log_cursor_peek(a->to_apply, index, &entry) == OK;
     return found ? entry.value : NULL;
 }
 
@@ -295,7 +246,7 @@ int applier_run(struct applier *a, bool *ret_progress)
 
 static bool reading(const struct applier *a)
 {
-    return a->fetcher->wanted_by != WANTED_NONE || a->loading;
+    return a->fetcher->wanted_by != WANTED_NONE || a->to_apply->loading != 0;
 }
 
 bool applier_waits_for_disk(const struct applier *a)
@@ -306,5 +257,5 @@ bool applier_waits_for_disk(const struct applier *a)
 
 uint64_t applier_read_wait_us(const struct applier *a)
 {
-    return reading(a) ? a->ctx->now_us - u64_max(a->fetcher->wanted_us, a->load_us) : 0;
+    return reading(a) ? a->ctx->now_us - u64_max(a->fetcher->wanted_us, a->to_apply->load_us) : 0;
 }

@@ -13,12 +13,13 @@
 
 #include "kv/replica/calls/read_queue.h"
 #include "kv/replica/calls/write_queue.h"
+#include "kv/replica/core/log_cursor.h"
 #include "kv/replica/storage/memory_monitor.h"
 #include "kv/replica/storage/trimmer.h"
 
 struct applier {
     struct context *ctx;
-    struct output *output;
+    struct log_cursor *to_apply;
     struct state_check *check;
     struct write_queue *writes;
     struct row_fetcher *fetcher;
@@ -38,13 +39,6 @@ struct applier {
     uint32_t position;   /* the number of that command */
     bool paused;         /* it has been too much work for one turn, or holds up a flush */
     uint64_t epoch;      /* its epoch; between two entries, that of the last one */
-
-    /* Entries that are no longer in memory are loaded from the log store. */
-    struct entry_list loaded;
-    uint32_t loaded_at; /* the next one to apply */
-    bool loading;
-    uint64_t load_id; /* even; the driver sees it plus 1, and even ids for the engine's loads */
-    uint64_t load_us; /* when the last load began */
 };
 
 /* Begins with a state whose last entry has this epoch: at the start, or after a snapshot. */
@@ -56,8 +50,7 @@ void applier_begin_turn(struct applier *a);
 /* Applies what it can, and sets *ret_progress if that was anything. Errors: fatal ones. */
 MUST_USE int applier_run(struct applier *a, bool *ret_progress);
 /* The applier's load has ended. On success it empties `entries`. Errors: ERR_CORRUPT (fatal). */
-MUST_USE int applier_loaded(struct applier *a, uint64_t load_id, int err,
-                            struct entry_list *entries);
+MUST_USE int applier_loaded(struct applier *a, int err, struct entry_list *entries);
 
 /* Whether applying waits for rows, for entries, for a write of the log or for a flush. */
 bool applier_waits_for_disk(const struct applier *a);

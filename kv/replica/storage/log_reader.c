@@ -3,6 +3,7 @@
 
 #include "base/enc.h"
 #include "base/mem.h"
+#include "kv/replica/core/log_cursor.h"
 
 void log_run_add(struct buf *run, const struct value *value)
 {
@@ -76,7 +77,7 @@ void log_reader_load(struct log_reader *l, struct call *call, struct log_span sp
     if (!l->loading) {
         l->loading = true;
         output_add_load(l->output,
-                        (struct load) {.id = LOG_READER_LOAD_ID,
+                        (struct load) {.id = LOAD_LOG_READER,
                                        .first = span.first,
                                        .last = u64_min(span.last, log_mem_first(l->ctx->log) - 1),
                                        .bytes_max = LOG_RUN_BYTES});

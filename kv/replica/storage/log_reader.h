@@ -10,9 +10,6 @@
 #include "kv/replica/calls/call_table.h"
 #include "kv/replica/replica_log.h"
 
-/* The id of its loads. Those of the engine and the applier count up, and never get here. */
-#define LOG_READER_LOAD_ID UINT64_MAX
-
 struct log_reader {
     struct context *ctx;
     struct output *output;
