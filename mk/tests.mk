@@ -2,7 +2,7 @@
 
 .PHONY: check test test-unit test-clients test-pages test-long asan-test asan-quick tsan-test fuzz soak \
         contract benches browser screenshots pictures lint portability portability-deps archives \
-        sanitized-programs test-new-libraries test-deps release-check fresh-seeds fresh-search
+        sanitized-programs test-new-libraries test-deps release-check fresh-seeds fresh-search test-changelog
 
 # What tests share: every .c below tests/ that is neither a test, a fuzz target nor a
 # benchmark; all of tests/support, whatever its name.
@@ -38,6 +38,7 @@ check: all archives $(TESTS) $(COSTS) $(FUZZERS) $(BROKEN) $(HEADER_CHECKS)
 NODE_PROGRAMS := $(BIN)/synod $(BIN)/synod-bench $(SHIM)
 
 # All that single tests run, where process_needs would be wrong.
+# Update these when such a test starts another program.
 RUN_BY_test_lessons.py := $(BIN)/synod-sim $(LESSON_MUTANTS:%=$(BIN)/mutants/%/synod-sim)
 RUN_BY_test_own_engine.py := $(BIN)/synod $(BIN)/synod-sim $(BROKEN) $(CONTRACT)
 RUN_BY_test_instructions.py := $(OUT)/tests/bench/bench_calls
@@ -86,7 +87,11 @@ release-check: export ALLOWED_SKIPS := tests/allowed-skips
 release-check: export SETTINGS = $(filter-out -j% --jobserver%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
 release-check:
 	@scripts/install-deps fish strace valgrind zsh
-	@+scripts/release-check fresh-seeds fresh-search fuzz mutants asan-test tsan-test test-long portability
+	@+scripts/release-check fresh-seeds fresh-search fuzz mutants asan-test tsan-test test-long portability test-changelog
+
+# The tests that read the changelog. It is the only part of release-check that an edit to that file repeats.
+test-changelog:
+	@+PYTEST_ADDOPTS='-k debs_hold' $(MAKE) --no-print-directory test T='scripts/check test_packages.py'
 
 FRESH_SEED ?= $(shell date +%s)000
 fresh-seeds:

@@ -12,6 +12,10 @@ jobs:
   ci:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [quick, libraries, rest, long, asan, lint]
     # The packages and instruction counts are those of Debian 12. The tests create namespaces, mounts and loop
     # devices, and need an init process that reaps orphans.
     container:
@@ -38,4 +42,4 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.stage }}

@@ -9,7 +9,7 @@ import pytest
 from synod_cluster import ROOT
 
 MAKEFILE = """
-one two:
+one two fresh-seeds mutants test-long test-changelog:
 \t@echo ran $@; echo $(FRESH_SEED) >>build/seeds; $(DURING_$@)
 """
 
@@ -22,10 +22,10 @@ def tree(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def check(tree: Path, **variables: str) -> tuple[int, list[str]]:
+def check(tree: Path, *parts: str, **variables: str) -> tuple[int, list[str]]:
     """Returns the exit code and the parts that ran."""
     env = {"PATH": os.environ["PATH"], **variables}
-    command = [f"{tree}/scripts/release-check", "one", "two"]
+    command = [f"{tree}/scripts/release-check", *(parts or ("one", "two"))]
     done = subprocess.run(command, env=env, capture_output=True, text=True, check=False)
     return done.returncode, [line.split()[1] for line in done.stdout.splitlines() if line.startswith("ran ")]
 
@@ -52,3 +52,21 @@ def test_a_part_during_which_the_code_changed_does_not_count(tree: Path) -> None
     assert check(tree, DURING_two="touch new.c") == (1, ["one", "two"])
     (tree / "new.c").unlink()
     assert check(tree) == (0, ["two"])
+
+
+@pytest.mark.parametrize(
+    ("path", "kept"), [("CHANGELOG.md", 3), ("docs/guide/a.md", 2), ("tests/process/a.py", 1), ("kv/a.c", 0)]
+)
+def test_a_change_repeats_only_the_parts_that_read_it(tree: Path, path: str, kept: int) -> None:
+    parts = ["fresh-seeds", "mutants", "test-long", "test-changelog"]
+    assert check(tree, *parts) == (0, parts)
+    (tree / path).parent.mkdir(parents=True, exist_ok=True)
+    (tree / path).touch()
+    assert check(tree, *parts) == (0, parts[kept:])
+
+
+def test_the_workflow_has_a_job_for_each_stage_of_ci() -> None:
+    done = subprocess.run([f"{ROOT}/.ci/run", "none"], capture_output=True, text=True, check=False)
+    assert done.returncode == 2
+    stages = done.stderr.split("the stages are:")[1].split()
+    assert f"stage: [{', '.join(stages)}]" in Path(ROOT, ".github/workflows/ci.yml").read_text()
