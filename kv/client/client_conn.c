@@ -18,6 +18,7 @@
 #include "base/text/parse.h"
 #include "base/text/text.h"
 #include "base/text/url.h"
+#include "net/port.h"
 #include "net/resolver.h"
 #include "net/tls/tls_channel.h"
 
@@ -488,7 +489,7 @@ static void try_address(struct client_conn *c, enum client_failure failure, cons
     while (c->tried < c->addresses.count) {
         const struct sockaddr *address = (const struct sockaddr *) &c->addresses.at[c->tried++];
         struct conn_socket *s = socket_new(c);
-        int rv = uv_tcp_connect(&s->connect, &s->tcp, address, on_connect);
+        int rv = port_connect(&s->connect, &s->tcp, address, on_connect);
         if (rv == 0) {
             ERR_IGNORE(uv_timer_start(&c->timer, on_timeout, c->options.connect_ms, 0));
             return;

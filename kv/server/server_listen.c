@@ -12,6 +12,7 @@
 #include "base/text/text.h"
 #include "consensus/member_urls.h"
 #include "kv/server/server_internal.h"
+#include "net/port.h"
 
 enum {
     NAME_RETRY_MS = 500,
@@ -31,12 +32,25 @@ struct own_name {
     uint32_t failures;
 };
 
+/* Ends the wait, unless an outgoing connection has the port. */
+static void try_port(struct own_name *n)
+{
+    struct port_holder holder;
+    if (!port_is_held(n->found->text, n->port, &holder)) {
+        uv_stop(n->server->loop);
+    } else if (n->failures++ % NAME_WARN_EVERY == 0) {
+        n->server->doing = "waiting until a connection releases the port to listen on";
+        DIAG_WARN("cannot listen on %s yet: %s; waiting", address_text(n->host, n->port).text,
+                  holder.text);
+    }
+}
+
 static void on_own_name(void *ctx, const struct addresses *addresses)
 {
     struct own_name *n = ctx;
     n->lookup = NULL;
     if (addresses_own(addresses, n->found)) {
-        uv_stop(n->server->loop);
+        try_port(n);
     } else if (n->failures++ % NAME_WARN_EVERY == 0) {
         DIAG_WARN("cannot listen on %s yet: %s; trying again; if this persists, correct the name "
                   "or set node.%s",
@@ -91,7 +105,7 @@ static void try_own_address(uv_timer_t *timer)
 {
     struct own_name *n = timer->data;
     if (!is_missing(n->host, n->port)) {
-        uv_stop(timer->loop);
+        try_port(n);
     } else if (n->failures++ % NAME_WARN_EVERY == 0) {
         warn_of_missing(n);
     }
@@ -109,7 +123,8 @@ static void find(struct server *s, const char *key, const char *address, struct 
     bool numeric = address_parse(place->host.text, place->port, &parsed) == OK;
     /* A person waits for 'synod cluster up', and should hear of a wrong address at once. */
     bool supervised = s->options->api.process != NULL;
-    if (numeric && (supervised || !is_missing(place->host.text, place->port))) {
+    if (numeric && (supervised || !is_missing(place->host.text, place->port)) &&
+        !port_is_held(place->host.text, place->port, &(struct port_holder) {""})) {
         return;
     }
     const struct address_text host = place->host;

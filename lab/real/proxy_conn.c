@@ -20,6 +20,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "lab/real/proxy_internal.h"
+#include "net/port.h"
 
 /* A socket that takes no more is tried again after this: what libuv is given to write could not be
  * taken back when the link is cut. */
@@ -410,8 +411,8 @@ static void dial(struct proxy_conn *c)
     struct proxy_link *link = c->link;
     c->dialled = true;
     (void) uv_ip4_addr("127.0.0.1", proxy_peer_port(link->proxy, c->to), &address);
-    if (uv_tcp_connect(&c->connect, &c->ways[PROXY_ANSWERS].tcp, (const struct sockaddr *) &address,
-                       on_connect) != 0) {
+    if (port_connect(&c->connect, &c->ways[PROXY_ANSWERS].tcp, (const struct sockaddr *) &address,
+                     on_connect) != 0) {
         link->stats.refused++;
         proxy_conn_reset(c);
     }

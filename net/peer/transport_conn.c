@@ -23,6 +23,7 @@
 #include "net/listener.h"
 #include "net/peer/frame.h"
 #include "net/peer/send_limit.h"
+#include "net/port.h"
 
 /* Parts below this are copied into the frame. */
 #define PART_COPY_MAX ((size_t) 512)
@@ -558,7 +559,7 @@ static void on_connect(uv_connect_t *request, int status)
 
 int conn_dial(struct conn *c, const struct sockaddr *address)
 {
-    return uv_tcp_connect(&c->connect, &c->tcp, address, on_connect);
+    return port_connect(&c->connect, &c->tcp, address, on_connect);
 }
 
 int conn_accept(struct conn *c, struct uv_tcp_s *listener)

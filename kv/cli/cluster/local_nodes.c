@@ -19,6 +19,7 @@
 #include "kv/config/config.h"
 #include "kv/datadir/node_dir.h"
 #include "net/address.h"
+#include "net/port.h"
 
 enum { FOUND_MAX = 256, COMMAND_LINE_MAX = 16384, PROBE_US = 100000 };
 
@@ -117,6 +118,7 @@ static bool default_is_vacant(void)
     if (fd < 0) {
         return false;
     }
+    port_share(fd);
     const bool vacant = setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) == 0 &&
                         connect(fd, (const struct sockaddr *) &to, sizeof to) != 0 &&
                         errno == ECONNREFUSED;
