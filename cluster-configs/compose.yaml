@@ -1,6 +1,7 @@
 # Three nodes in containers: docker compose -f cluster-configs/compose.yaml up -d
 # The first time, bootstrap the cluster: docker compose -f cluster-configs/compose.yaml exec n1 synod cluster init
 # This machine reaches them at the ports of `make cluster`. See docs/guide/service.md.
+#   export SYNOD_ENDPOINTS=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379
 name: synod
 
 x-node: &node

@@ -1,5 +1,12 @@
 # Three nodes with every setting at its default. `synod serve --help-config` prints a file that
 # spells out all settings and their ranges.
+#
+# To start it, run one of these:
+#   make cluster CONFIG=cluster-configs/example-full.yaml
+#   build/synod cluster up --config cluster-configs/example-full.yaml --store leveldb
+# To reach it:
+#   export SYNOD_ENDPOINTS=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379
+#   build/synod put greeting hello
 cluster:
   name: synod
   engine: raft

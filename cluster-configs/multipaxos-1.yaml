@@ -1,4 +1,11 @@
 # The cluster of nodes-1.yaml with Multi-Paxos, under its own cluster name.
+#
+# To start it, run one of these:
+#   make cluster CONFIG=cluster-configs/multipaxos-1.yaml
+#   build/synod cluster up --config cluster-configs/multipaxos-1.yaml --store leveldb
+# To reach it:
+#   export SYNOD_ENDPOINTS=127.0.0.1:2379
+#   build/synod put greeting hello
 cluster:
   name: multipaxos-1
   engine: multipaxos

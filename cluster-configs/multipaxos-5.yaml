@@ -1,4 +1,11 @@
 # The cluster of nodes-5.yaml with Multi-Paxos, under its own cluster name.
+#
+# To start it, run one of these:
+#   make cluster CONFIG=cluster-configs/multipaxos-5.yaml
+#   build/synod cluster up --config cluster-configs/multipaxos-5.yaml --store leveldb
+# To reach it:
+#   export SYNOD_ENDPOINTS=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379,127.0.0.1:42379,127.0.0.1:52379
+#   build/synod put greeting hello
 cluster:
   name: multipaxos-5
   engine: multipaxos

@@ -1,5 +1,13 @@
 # One node, for trying things out: it survives a restart, not the loss of its disk.
 #
+# To start it, run one of these:
+#   make cluster CONFIG=cluster-configs/nodes-1.yaml
+#   build/synod cluster up --config cluster-configs/nodes-1.yaml --store leveldb
+# To reach it:
+#   export SYNOD_ENDPOINTS=127.0.0.1:2379
+#   build/synod put greeting hello
+#
+# To start it by hand instead:
 #   build/synod serve --config cluster-configs/nodes-1.yaml --node 1 --wait-for-init
 #   build/synod cluster init
 #

@@ -1,5 +1,13 @@
 # Five nodes: two may be down.
 #
+# To start it, run one of these:
+#   make cluster CONFIG=cluster-configs/nodes-5.yaml
+#   build/synod cluster up --config cluster-configs/nodes-5.yaml --store leveldb
+# To reach it:
+#   export SYNOD_ENDPOINTS=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379,127.0.0.1:42379,127.0.0.1:52379
+#   build/synod put greeting hello
+#
+# To start it by hand instead:
 #   build/synod serve --config cluster-configs/nodes-5.yaml --node 1 --wait-for-init
 #   build/synod cluster init
 #

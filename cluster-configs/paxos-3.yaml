@@ -1,4 +1,11 @@
 # The cluster of nodes-3.yaml with Basic Paxos, under its own cluster name.
+#
+# To start it, run one of these:
+#   make cluster CONFIG=cluster-configs/paxos-3.yaml
+#   build/synod cluster up --config cluster-configs/paxos-3.yaml --store leveldb
+# To reach it:
+#   export SYNOD_ENDPOINTS=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379
+#   build/synod put greeting hello
 cluster:
   name: paxos-3
   engine: paxos

@@ -1,4 +1,11 @@
 # The cluster of nodes-3.yaml with Raft, under its own cluster name.
+#
+# To start it, run one of these:
+#   make cluster CONFIG=cluster-configs/raft-3.yaml
+#   build/synod cluster up --config cluster-configs/raft-3.yaml --store leveldb
+# To reach it:
+#   export SYNOD_ENDPOINTS=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379
+#   build/synod put greeting hello
 cluster:
   name: raft-3
   engine: raft
