@@ -81,7 +81,8 @@ cluster:
 	@scripts/install-deps --only bash
 	@$(BRIEF_SUBMAKE) $(BIN)/synod $(BIN)/synod-bench
 	@$(BIN)/synod cluster up --dir '$(DIR)' $(if $(DETACH),--detach) $(if $(filter-out 0,$(TLS)),--tls) \
-	  $(if $(NODES),--nodes '$(NODES)') $(if $(STORE),--store '$(STORE)',--default-store leveldb) $(FRESH_FLAG) \
+	  $(if $(NODES),--nodes '$(NODES)') $(if $(STORE),--store '$(STORE)') $(FRESH_FLAG) \
+	  --default-store leveldb $(if $(call typed,CONFIG),--config '$(CONFIG)') \
 	  $(if $(ENGINE),--$(if $(call typed,ENGINE),switch-)engine '$(ENGINE)') $(if $(BASE_PORT),--base-port '$(BASE_PORT)')
 
 cluster-down:
@@ -122,6 +123,7 @@ help:
 	@echo 'make mutants            break one rule at a time, and check that the simulator finds it'
 	@echo 'make contract           list the rules that ENGINE=$(or $(ENGINE),template) breaks; for copies of lab/engines/template.c'
 	@echo 'make cluster            start a local cluster; NODES=$(or $(NODES),3) ENGINE=$(or $(ENGINE),raft) STORE=$(or $(STORE),leveldb) DIR=$(DIR) TLS=$(TLS) DETACH=$(DETACH) BASE_PORT=$(BASE_PORT) V=$(V); FRESH=1 first deletes its data'
+	@echo 'make cluster CONFIG=F   start the cluster of a file, such as cluster-configs/paxos-5.yaml'
 	@echo 'make cluster-down       stop it'
 	@echo 'make install            install the programs, systemd unit, man pages and completions under DESTDIR and PREFIX=$(PREFIX)'
 	@echo 'make uninstall          remove those files again; data and configuration stay'

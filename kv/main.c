@@ -72,7 +72,9 @@ static int synced_or_exit(int fd, int result)
                "depends on it, and does not try again; %s, then start the node again",
                named ? path : "a file of the data directory", strerror(number),
                number == ENOSPC || number == EDQUOT ? "free space on that file system"
-                                                    : "check the disk and the kernel log");
+               : number == EINVAL || number == ENOTSUP
+                   ? "its file system does not support that, so give a --data-dir on another"
+                   : "check the disk and the kernel log");
     _exit(CLI_LOCAL);
 }
 

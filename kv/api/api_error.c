@@ -63,8 +63,8 @@ static const struct {
       "synod: the request needs a newer format than the cluster runs; see 'synod cluster format'"}},
     {ERR_NOT_BEGUN,
      {GRPC_UNAVAILABLE,
-      "synod: the cluster is not bootstrapped: not all of its members are connected; the log of "
-      "this node names the missing ones, or says that it waits for 'synod cluster init'"}},
+      "synod: the cluster is not bootstrapped: if it is new, run 'synod cluster init' once all its "
+      "members are running; the log of this node says what it waits for"}},
     {ERR_CONTESTED,
      {GRPC_UNAVAILABLE,
       "synod: the state of this node differs from that of another, and no majority has decided yet "

@@ -189,8 +189,9 @@ static void describe(struct cli *cli, const struct client_result *result,
                               cli_join(cli, cli->endpoints, cli->endpoints_count, ", "),
                               result->text, result->unknown ? "" : "; nothing was done",
                               cli->endpoints_given ? ""
-                                                   : "; start a cluster with 'synod cluster up', "
-                                                     "or specify its servers with --endpoints"));
+                                                   : "; if other nodes are running, list them in "
+                                                     "--endpoints or $SYNOD_ENDPOINTS; otherwise "
+                                                     "start a cluster with 'synod cluster up'"));
         break;
     case CLIENT_TIMED_OUT:
         ERR_IGNORE(buf_printf(ret_text, "timed out after %g s: %s (%s)",

@@ -72,7 +72,8 @@ int cli_fail(struct cli *cli, int code, const char *format, ...)
     (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
     va_end(args);
     escape_message(text);
-    if (cli->command != NULL && cli->command->client && isatty(STDERR_FILENO)) {
+    if (cli->command != NULL && isatty(STDERR_FILENO) &&
+        (cli->command->client || strncmp(cli->command->name, "cluster ", 8) == 0)) {
         cli_note("synod %s: %s", cli->command->name, cli_aimed(cli, text));
     } else if (cli->command != NULL) {
         diag_fatal("synod %s: %s", cli->command->name, cli_aimed(cli, text));

@@ -104,7 +104,8 @@ size_t terminal_fit(struct bytes text, size_t columns)
 static size_t word_size(const char *message, const char *at)
 {
     if (at >= message + 2 && at[-2] == ':' &&
-        (strncmp(at, "synod ", 6) == 0 || strncmp(at, "jq ", 3) == 0)) {
+        (strncmp(at, "synod ", 6) == 0 || strncmp(at, "jq ", 3) == 0 ||
+         strncmp(at, "make cluster", 12) == 0 || strncmp(at, "sudo ", 5) == 0)) {
         return strlen(at);
     }
     size_t size = 0;

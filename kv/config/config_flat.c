@@ -78,6 +78,29 @@ bool config_sets_log_store(struct bytes text, struct arena *a)
     return strstr(text_in(a, "\n%s", settings_of(text, a)), "\nstorage.log: ") != NULL;
 }
 
+void config_copy_cluster(struct bytes from, struct arena *a, struct buf *text)
+{
+    const struct config_item *items = NULL;
+    const struct config_item *last = NULL;
+    const uint32_t count = read_items(from, a, &items);
+    text_add(text, "cluster:\n");
+    for (const struct config_item *item = items; item < items + count; item++) {
+        if (item->value == NULL || is_setting(item)) {
+            continue;
+        }
+        if (item->field == NULL) {
+            text_add(text, "  %s: ", item->key);
+        } else if (last == NULL || last->field == NULL) {
+            text_add(text, "  %s:\n    - %s: ", item->key, item->field);
+        } else {
+            text_add(text, "    %c %s: ", last->element == item->element ? ' ' : '-', item->field);
+        }
+        json_text(&(struct json) {.out = text}, NULL, bytes_str(item->value));
+        text_add(text, "\n");
+        last = item;
+    }
+}
+
 /* Copies the lines of all sections but "cluster", except for the line with the number `omitted`. */
 static void copy_lines(struct bytes from, uint32_t omitted, struct buf *text)
 {

@@ -17,6 +17,9 @@ bool config_sets_log_store(struct bytes text, struct arena *a);
 /* Validates a text that need not list members. `file` names it in `error`. Errors: ERR_INVALID. */
 MUST_USE int config_check_settings(struct bytes text, const char *file, struct buf *error);
 
+/* Appends the section "cluster" of a valid configuration to `text`, without its comments. */
+void config_copy_cluster(struct bytes from, struct arena *a, struct buf *text);
+
 /* Appends what `from` sets outside the section "cluster" to `text`, which has only that section.
  * Comments stay if the lines can be copied, unlike those of JSON. Unless `log_store` is NULL, it
  * becomes the value of storage.log. */

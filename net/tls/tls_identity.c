@@ -114,7 +114,8 @@ static int key_open(const char *path, bool mends, EVP_PKEY **ret_key, struct err
                                                fchmod(fileno(file), S_IRUSR | S_IWUSR) != 0)) {
         err = key_error(error, path, ERR_INVALID,
                         "other users may read or change it, and could pose as this node with it",
-                        "run chmod 600 on it");
+                        "run chmod 600 on it; if its file system ignores modes, as a Windows drive "
+                        "does, move the data directory to another");
     } else {
         *ret_key = key_read(file);
         if (*ret_key == NULL) {

@@ -61,6 +61,10 @@ def test_a_minority_refuses_puts_and_serves_stale_reads_until_it_is_healed():
         assert len(faults(c[1])) == 1
         assert "partition n1,n2 n3 n4 n5\n" in c.command("partition", "1", "2", "|", "3")
         assert "partition n1,n2 n3,n4,n5\n" in c.command("partition", "1 2 | rest")
+        refused(c, "partition n1 n2,n3", OK, "no group has a quorum of 3")
+        assert synod("cluster", "partition", "n1,n2", "--dir", c.dir).stderr == b""
+        c.command("stop", "n5", "--kill")
+        refused(c, "partition n1,n2", OK, "no group has a quorum of 3")
         c.command("heal")
         assert c.get("k", node=1) == "new"
 

@@ -72,10 +72,10 @@ def terminal(tmp_path):
         yield Terminal(tmp_path, namespace.pid)
 
 
-@pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
-def test_start_a_cluster_and_break_it(terminal, engine):
+@pytest.mark.parametrize(("engine", "nodes"), [("raft", 3), ("multipaxos", 3), ("paxos", 3), ("raft", 5), ("paxos", 5)])
+def test_start_a_cluster_and_break_it(terminal, engine, nodes):
     assert START[0].startswith("make cluster ") and START[-1].startswith("make test ")
-    first = START[0] if engine == "raft" else f"make cluster ENGINE={engine}"
+    first = START[0] if (engine, nodes) == ("raft", 3) else f"make cluster NODES={nodes} ENGINE={engine}"
     with terminal.running(first, "ready"):
         assert (terminal.folder / "synod-data/n1/log/CURRENT").exists(), "the log is not on LevelDB"
         starting = {
@@ -86,7 +86,7 @@ def test_start_a_cluster_and_break_it(terminal, engine):
         breaking = {
             "n1 is now a minority": ({OK}, ""),
             "fails: n1 has no quorum": ({REFUSED, UNKNOWN}, ""),
-            "n2 and n3 still serve": ({OK}, "^OK\n$"),
+            "the others still serve": ({OK}, "^OK\n$"),
             "asks for n1's stale copy: red": ({OK}, "red\n$"),
             "kill -9; the others take over": ({OK}, ""),
             "blue": ({OK}, "blue\n$"),
@@ -95,6 +95,7 @@ def test_start_a_cluster_and_break_it(terminal, engine):
         terminal.paste(START[1:-1] + BREAK, starting | breaking)
         if engine == "raft":
             assert terminal.run("build/synod get size --count-only").stdout == "0\n"
+        if first == START[0]:
             comparing = {
                 "runs all three under the same faults, and writes build/compare.html": ({OK}, "Multi-Paxos|multipaxos"),
                 "switches the running cluster to another engine": ({OK}, "multipaxos"),

@@ -1,8 +1,6 @@
 """Which cluster a command reaches, and what a second start does. Each test has a network of its own."""
 
-import contextlib
 import json
-import os
 import re
 import signal
 import subprocess
@@ -11,35 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from machines import Namespace
-from synod_cluster import LOCAL, OK, PATIENCE, PORT_IN_USE, ROOT, SYNOD, UNREACHABLE, USAGE, synod, wait_for
-
-BIN = Path(SYNOD).resolve().parent
-
-
-class Shell:
-    def __init__(self, net: Namespace, home: Path) -> None:
-        self.net, self.home = net, home
-        unset = [f"-u{name}" for name in os.environ if name.startswith(("SYNOD_", "MAKE", "MFLAGS"))]
-        self.prefix = ["env", *unset, "-C", str(home), f"PATH={BIN}:{os.environ['PATH']}", "sh", "-ec"]
-
-    def __call__(self, line: str, code: int = OK) -> str:
-        result = self.net.attempt(*self.prefix, f"exec 2>&1; {line}")
-        assert result.returncode == code, result
-        return result.stdout
-
-    def make(self, variables: str, code: int = OK, env: str = "") -> str:
-        """Runs the last command of `make cluster`, so nothing is installed or built."""
-        recipe = self(f"{env} make -snC '{ROOT}' cluster BRIEF_SUBMAKE=: DETACH=1 {variables}")
-        return self(recipe[recipe.index("synod cluster up") :], code)
+from local_shell import BIN, Shell, shell_in
+from synod_cluster import LOCAL, OK, PATIENCE, PORT_IN_USE, ROOT, UNREACHABLE, USAGE, wait_for
 
 
 @pytest.fixture
 def sh(tmp_path: Path) -> Iterator[Shell]:
-    with contextlib.ExitStack() as stack:
-        yield Shell(Namespace(stack, ["unshare", "--user", "--map-root-user", "--net"]), tmp_path)
-        for file in tmp_path.rglob("cluster.yaml"):
-            synod("cluster", "down", "--dir", file.parent)
+    yield from shell_in(tmp_path)
 
 
 def printed(text: str) -> str:
@@ -76,7 +52,9 @@ def test_another_directory_finds_the_cluster_that_get_reaches(sh: Shell) -> None
     assert not (sh.home / "synod-data").exists()
     assert "fault: cut n2 <-> n3" in sh("synod cluster status || true")
     advice = [printed(sh(f"synod cluster {words}", LOCAL)) for words in ("down", "pause n1", "stop leader --kill")]
-    sh("synod cluster heal; test ! -e one/cluster.faults")
+    for command in "status", "heal", "logs":
+        assert "no cluster in mine" in sh(f"SYNOD_CLUSTER_DIR=mine synod cluster {command}", LOCAL)
+    sh("test -e one/cluster.faults; synod cluster heal; test ! -e one/cluster.faults")
     assert re.search(r"n1 \(process \d+\) stopped", sh(advice[-1]))
     wait_for(lambda: sh("synod get k || true") == "", "n1 to release its port")
     assert "n1 is not running" in sh("synod get k --endpoints n1", UNREACHABLE)
@@ -100,7 +78,8 @@ def test_make_cluster_switches_the_engine_and_starts_over_only_on_request(sh: Sh
     assert "ready, engine paxos" in sh.make("ENGINE=paxos")
     sh("synod get k --fail --dir synod-data --timeout 1m; synod cluster down")
     for variable in "NODES=3", "STORE=segments":
-        assert "FRESH=1" in sh.make(variable, LOCAL)
+        advice = sh.make(variable, LOCAL).split(": make cluster ")[1]
+        assert set(advice.split()) == {variable, "ENGINE=paxos", "DIR=synod-data", "DETACH=1", "FRESH=1"}
     for variable in "DIR=x", "SYNOD_CLUSTER_DIR=x":
         assert "give DIR" in sh(f"{variable} make -snC '{ROOT}' cluster BRIEF_SUBMAKE=: FRESH=1", 2)
 

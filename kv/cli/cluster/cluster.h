@@ -2,6 +2,7 @@
  * cluster.h - a cluster of processes on this machine, in one directory.
  *
  *     DIR/cluster.yaml    its configuration
+ *     DIR/cluster.engine  the engine at the last `cluster up`, unless it is the configuration's
  *     DIR/cluster.faults  the active faults, if there are any (net/peer/fault_list.h)
  *     DIR/cluster.stopped exists while `cluster stop` has stopped all nodes
  *     DIR/NAME/           data of a node
@@ -36,12 +37,15 @@ struct fault_list;
 
 enum { CLUSTER_TEXT_MAX = 2 * 1024 * 1024 }; /* more than a configuration may have */
 
+enum { CLUSTER_PID_UNKNOWN = -2 };
+
 /* The bits of cli_command.local. */
 enum {
     LOCAL_HARMLESS = 1, /* The command only reads or heals. */
     LOCAL_CHANGES = 2,  /* The command starts, stops or breaks nodes. */
     LOCAL_STARTS = 4,   /* It needs data that this release can open. */
     LOCAL_WARNS = 8,    /* If $SYNOD_ENDPOINTS names another cluster, it warns and goes on. */
+    LOCAL_READS = 16,  /* It also works on the cluster of another user. */
 };
 
 struct cluster {
@@ -56,6 +60,7 @@ struct cluster {
     const char *certs;     /* DIR/certs if it counts, else NULL */
     bool changed;          /* a node knows a later configuration than the first */
     bool interrupted;      /* a signal has ended the wait for a node */
+    uint64_t port_wait_ms; /* how long a connection may block a port; 0: the default */
 };
 
 /* Returns the directory that commands use without --dir. */
@@ -67,6 +72,9 @@ int cluster_open(struct cluster *c, const struct cli_value *dir);
 
 /* Reads DIR/cluster.yaml, if there is one. Returns an exit code. */
 int cluster_load(struct cluster *c);
+
+/* Fails if this user cannot tell which nodes run. Returns an exit code. */
+int cluster_check_access(const struct cluster *c);
 
 /* Refuses the data of 0.1.0 before anything in DIR changes, so that 0.1.0 can still start it. */
 int cluster_check_release(const struct cluster *c);
@@ -85,6 +93,10 @@ uint32_t cluster_directories(const struct cluster *c, const char *ret_names[NODE
  * Returns a line for each member whose data is elsewhere, or NULL. */
 const char *cluster_read_members(struct cluster *c);
 
+/* These record and return the engine that the last `cluster up` has seen. */
+void cluster_note_engine(const struct cluster *c, const char *engine);
+const char *cluster_last_engine(const struct cluster *c);
+
 /* Returns the scheme of the endpoints, and sets c->certs. *tls becomes root's files in DIR/certs,
  * or empty without TLS. It stays if the cluster's file names its own certificates. */
 const char *cluster_choose_tls(struct cluster *c, struct tls_files *tls);
@@ -102,7 +114,8 @@ bool cluster_is_new(const struct cluster *c);
 const char *cluster_last_log(const struct cluster *c, const char *name);
 
 /* The process of a node; 0 when it does not run, -1 when it does and this process cannot see it: in
- * another container, or on another machine that has mounted the directory. */
+ * another container, or on another machine that has mounted the directory. It is
+ * CLUSTER_PID_UNKNOWN, with errno set, if this process cannot examine the lock. */
 int64_t cluster_pid(const struct cluster *c, const char *name);
 
 /* After cluster_use_endpoints, starts the nodes that do not run, waits at most wait_ms until all

@@ -3,15 +3,19 @@
  * the initial members; their member files (node_dir.h) say who has come, gone and moved since.
  */
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "consensus/consensus.h"
 #include "kv/cli/cluster/cluster.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/store_dir.h"
 #include "net/address.h"
+
+#define ENGINE_FILE "cluster.engine"
 
 enum { LOG_TAIL = 4096, PID_MAX = 20, COMMAND_LINE_MAX = 16384 };
 
@@ -26,12 +30,12 @@ static int64_t locker_of(const char *path)
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        return 0;
+        return errno == ENOENT || errno == ENOTDIR ? 0 : CLUSTER_PID_UNKNOWN;
     }
-    bool locked = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    const bool known = fcntl(fd, F_GETLK, &lock) == 0;
     (void) close(fd); /* nothing was written */
-    if (!locked) {
-        return 0;
+    if (!known || lock.l_type == F_UNLCK) {
+        return known ? 0 : CLUSTER_PID_UNKNOWN;
     }
     return lock.l_pid > 0 ? lock.l_pid : -1;
 }
@@ -68,7 +72,12 @@ int64_t cluster_pid(const struct cluster *c, const char *name)
 {
     int64_t pid = locker_of(cluster_path(c, name, "/lock"));
     pid = pid != 0 ? pid : pid_in_file(c, name);
-    return pid != 0 ? pid : locker_of(cluster_path(c, name, "/log/LOCK"));
+    if (pid != 0) {
+        return pid;
+    }
+    const bool has_lock = node_dir_has(cluster_path(c, name, ""), "lock");
+    pid = locker_of(cluster_path(c, name, "/log/LOCK"));
+    return has_lock && pid == CLUSTER_PID_UNKNOWN ? 0 : pid;
 }
 
 bool cluster_is_new(const struct cluster *c)
@@ -181,6 +190,24 @@ static struct config_member member_at(const struct cluster *c, const struct conf
                                    .name = name,
                                    .peer = address_of(c, m->peer),
                                    .client = address_of(c, m->client)};
+}
+
+void cluster_note_engine(const struct cluster *c, const char *engine)
+{
+    const char *path = cluster_path(c, ENGINE_FILE, "");
+    (void) unlink(path); /* Only advice depends on this file, so failures are ignored. */
+    FILE *file = strcmp(engine, c->config->cluster.engine) != 0 ? fopen(path, "we") : NULL;
+    if (file != NULL) {
+        (void) fputs(engine, file);
+        (void) fclose(file);
+    }
+}
+
+const char *cluster_last_engine(const struct cluster *c)
+{
+    char name[32] = "";
+    (void) node_dir_read(c->dir, ENGINE_FILE, (uint8_t *) name, sizeof name - 1);
+    return engine_by_name(name) != NULL ? arena_strdup(c->arena, name) : c->config->cluster.engine;
 }
 
 const char *cluster_read_members(struct cluster *c)

@@ -7,6 +7,7 @@
 
 #include "base/text/shell.h"
 #include "kv/cli/cluster/cluster.h"
+#include "kv/cli/cluster/cluster_access.h"
 #include "kv/cli/cluster/resolver.h"
 #include "kv/config/config_flat.h"
 #include "kv/datadir/node_dir.h"
@@ -25,6 +26,12 @@ const char *cluster_dir_flag(const struct cluster *c)
 {
     bool implied = strcmp(c->dir, cluster_default_dir(c->cli)) == 0;
     return implied ? "" : cli_format(c->cli, " --dir %s", shell_word(c->dir).text);
+}
+
+int cluster_check_access(const struct cluster *c)
+{
+    const char *denied = cluster_access_denied(c);
+    return denied == NULL ? CLI_OK : cli_fail(c->cli, CLI_LOCAL, "%s", denied);
 }
 
 int cluster_check_release(const struct cluster *c)
@@ -65,6 +72,9 @@ int cluster_load(struct cluster *c)
     struct cli *cli = c->cli;
     c->arena = &cli->arena;
     cli->timeout_ms = STATUS_TIMEOUT_MS;
+    if (cluster_check_access(c) != CLI_OK) {
+        return CLI_LOCAL;
+    }
     int err = config_load(cluster_path(c, "cluster", ".yaml"), &c->config, &cli->error);
     if (err != OK && err != ERR_NOT_FOUND && !is_prepared(c)) {
         return cli_fail_error(cli, CLI_LOCAL);
@@ -117,7 +127,8 @@ int cluster_open(struct cluster *c, const struct cli_value *dir)
     int code = cluster_load(c);
     const char *reached = dir->set ? NULL : resolver_reached(c->arena, cli->env->variables);
     if (code == CLI_OK && c->config == NULL && reached != NULL) {
-        if ((cli->command->local & LOCAL_HARMLESS) == 0) {
+        if ((cli->command->local & LOCAL_HARMLESS) == 0 ||
+            cli_getenv(cli, CLUSTER_DIR_VARIABLE) != NULL) {
             return cli_fail(cli, CLI_LOCAL, "there is no cluster in %s; %s", c->dir,
                             redirect(cli, reached));
         }
@@ -130,6 +141,9 @@ int cluster_open(struct cluster *c, const struct cli_value *dir)
                         "there is no cluster in %s: specify its directory with --dir, or create a "
                         "new cluster with 'synod cluster up'",
                         c->dir);
+    }
+    if (code == CLI_OK && (cli->command->local & LOCAL_READS) == 0) {
+        code = cluster_check_access(c);
     }
     bool starts = (cli->command->local & LOCAL_STARTS) != 0;
     code = code != CLI_OK || !starts ? code : cluster_check_release(c);

@@ -4,6 +4,7 @@
  * One loop of waiting for signals, SIGCHLD among them: this command does nothing else. Nodes get a
  * session of their own, so that a Ctrl-C in the terminal reaches only us and they are stopped once.
  */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -19,9 +20,11 @@
 
 #include "base/mem.h"
 #include "kv/cli/cluster/cluster.h"
+#include "kv/cli/cluster/cluster_access.h"
 #include "kv/datadir/node_dir.h"
 #include "net/address.h"
 #include "net/peer/fault_list.h"
+#include "net/port.h"
 
 enum {
     STOP_MS = 10000, /* longer than a node's own patience with open requests, timing.grace_ms */
@@ -30,6 +33,7 @@ enum {
     ASK_MS = 500,
     ADOPT_MS = 1000,
     FREE_POLLS = 20, /* a node that was killed lets go of its lock a moment before its ports */
+    PORT_WAIT_MS = 75000, /* Linux keeps the port of a closed connection for about 60 s. */
 };
 
 #define STOPPED_FILE "cluster.stopped"
@@ -127,6 +131,13 @@ static int stop(struct run *r, bool ours, int number)
 {
     uint64_t began = cli_now_ms();
     bool killed = false;
+    for (const struct node *n = r->nodes; !ours && n < r->nodes + r->count; n++) {
+        if (n->pid != 0 && kill((pid_t) n->pid, 0) != 0 && errno == EPERM) {
+            const char *process = cli_format(r->cluster->cli, "/proc/%" PRId64, n->pid);
+            return cli_fail(r->cluster->cli, CLI_LOCAL, "this user may not stop %s%s", n->name,
+                            cluster_access_advice(r->cluster, process));
+        }
+    }
     r->stopping = true;
     signal_nodes(r, ours, number);
     while (look(r, ours) > 0) {
@@ -164,17 +175,53 @@ static int run_begin(struct run *r)
     for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
         (void) sigaddset(&r->signals, numbers[i]);
     }
+    /* nohup ignores SIGHUP. An ignored SIGINT still counts, because a shell ignores it in every
+     * background job of a script, which may then send it on purpose. */
+    struct sigaction hangup;
+    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler == SIG_IGN) {
+        (void) sigdelset(&r->signals, SIGHUP);
+    }
     (void) sigprocmask(SIG_BLOCK, &r->signals, NULL);
     return CLI_OK;
 }
 
-static bool in_use(const struct config_address *a)
+#define OTHER_PORTS "choose other ports with --base-port PORT (for make: BASE_PORT=PORT)"
+
+/* Waits while the address is in use: briefly for a listener, and longer for a connection. */
+static int await_address(struct run *r, const struct node *n, const struct config_address *a)
 {
+    struct cluster *c = r->cluster;
+    const uint64_t end_ms = cli_now_ms() + (c->port_wait_ms > 0 ? c->port_wait_ms : PORT_WAIT_MS);
+    const char *what =
+        cli_format(c->cli, "%s cannot listen on %s", n->name, cli_address(c->cli, "", a));
     struct addresses found;
     struct address_text own;
     address_resolve(a->host, a->port, &found);
     /* Of other trouble the node says what is wrong. */
-    return addresses_own(&found, &own) && address_try(own.text, a->port) == EADDRINUSE;
+    for (uint32_t polls = 0;
+         addresses_own(&found, &own) && address_try(own.text, a->port) == EADDRINUSE; polls++) {
+        struct port_holder holder;
+        const bool held = polls >= FREE_POLLS && port_is_held(own.text, a->port, &holder);
+        if (polls >= FREE_POLLS && !held && address_try(own.text, a->port) == EADDRINUSE) {
+            return cli_fail(c->cli, CLI_PORT_IN_USE,
+                            "%s: the address is in use, perhaps by another cluster; " OTHER_PORTS
+                            ", or stop that cluster with 'synod cluster down --dir ITS_DIRECTORY'",
+                            what);
+        }
+        if (held && cli_now_ms() >= end_ms) {
+            return cli_fail(c->cli, CLI_PORT_IN_USE, "%s: %s; try again later, or " OTHER_PORTS,
+                            what, holder.text);
+        }
+        if (held && polls == FREE_POLLS) {
+            cli_note("%s yet: %s; waiting", what, holder.text);
+        }
+        const int number = wait_signal(r, held ? ASK_MS : POLL_MS);
+        if (number != 0 && number != SIGCHLD) {
+            c->interrupted = true;
+            return cli_fail(c->cli, CLI_PORT_IN_USE, "%s: the address is still in use", what);
+        }
+    }
+    return CLI_OK;
 }
 
 /* Whoever listens where a node should would answer in its place, and look like this cluster. */
@@ -189,20 +236,25 @@ static int check_addresses(struct run *r, struct node *n)
                            ? config->node.listen_client
                            : cli_address(cli, "", &config->listen_client);
     n->listen_peer = cli_address(cli, "", &config->listen_peer);
-    const struct config_address *const addresses[] = {&config->listen_client, &config->listen_peer};
-    for (size_t i = 0; i < ARRAY_SIZE(addresses); i++) {
-        for (uint32_t polls = 0; in_use(addresses[i]); polls++) {
-            if (polls == FREE_POLLS || wait_signal(r, POLL_MS) != 0) {
-                return cli_fail(cli, CLI_PORT_IN_USE,
-                                "%s cannot listen on %s: the address is in use, perhaps by another "
-                                "cluster; choose other ports with --base-port PORT (for make: "
-                                "BASE_PORT=PORT), or stop that cluster with 'synod cluster down "
-                                "--dir ITS_DIRECTORY'",
-                                n->name, cli_address(cli, "", addresses[i]));
-            }
+    const int code = await_address(r, n, &config->listen_client);
+    return code != CLI_OK ? code : await_address(r, n, &config->listen_peer);
+}
+
+/* A node that inherited a lock or a pipe of our caller would keep it open. musl's posix_spawn
+ * cannot close a range of descriptors, and Linux can mark one only since 5.11. */
+static void close_descriptors_on_exec(void)
+{
+    DIR *list = opendir("/proc/self/fd");
+    if (list == NULL) {
+        return; /* Without /proc, this program cannot start itself either. */
+    }
+    for (const struct dirent *e = readdir(list); e != NULL; e = readdir(list)) {
+        int64_t fd = 0;
+        if (cli_parse_number(e->d_name, &fd) == OK && fd > STDERR_FILENO) {
+            (void) fcntl((int) fd, F_SETFD, FD_CLOEXEC); /* It fails only for a closed one. */
         }
     }
-    return CLI_OK;
+    (void) closedir(list); /* Nothing was written. */
 }
 
 int cluster_spawn(const struct cli_env *env, const char *const *args, const char *log,
@@ -211,8 +263,10 @@ int cluster_spawn(const struct cli_env *env, const char *const *args, const char
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none;
+    sigset_t all;
     pid_t pid = 0;
     (void) sigemptyset(&none);
+    (void) sigfillset(&all);
     (void) posix_spawn_file_actions_init(&files); /* all of these fail only without memory */
     (void) posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
     if (log != NULL) {
@@ -221,7 +275,9 @@ int cluster_spawn(const struct cli_env *env, const char *const *args, const char
         (void) posix_spawn_file_actions_adddup2(&files, 1, 2);
     }
     (void) posix_spawnattr_init(&attributes);
-    (void) posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+    (void) posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK |
+                                                     POSIX_SPAWN_SETSIGDEF);
+    (void) posix_spawnattr_setsigdefault(&attributes, &all);
     (void) posix_spawnattr_setsigmask(&attributes, &none);
     int err =
         posix_spawn(&pid, env->program, &files, &attributes, (char **) (uintptr_t) args, environ);
@@ -267,6 +323,7 @@ static int spawn(struct run *r, struct node *n)
     }
     /* Founders that lost their data would begin a second cluster beside the later members. */
     *more = c->changed ? NULL : "--init";
+    close_descriptors_on_exec();
     int err = cluster_spawn(c->cli->env, args, cluster_path(c, n->name, ".log"), &n->pid);
     if (err != 0) {
         return cli_fail(c->cli, CLI_LOCAL, "cannot start %s: %s", n->name, strerror(err));

@@ -32,7 +32,8 @@ int targets_look(struct targets *t)
     struct client_request requests[CLIENT_ENDPOINTS_MAX];
     struct client_result results[CLIENT_ENDPOINTS_MAX];
     uint32_t count = 0;
-    int code = cli_connect(cli);
+    int code = cluster_check_access(t->cluster);
+    code = code != CLI_OK ? code : cli_connect(cli);
     if (code != CLI_OK) {
         return code;
     }
@@ -66,6 +67,24 @@ int targets_look(struct targets *t)
     return CLI_OK;
 }
 
+struct why_views targets_views(const struct targets *t)
+{
+    struct why_views views = {0};
+    for (uint32_t i = 0; i < t->count; i++) {
+        if (t->views[i] != NULL) {
+            views.at[views.count++] = (struct why_view) {t->views[i]->status, t->views[i]->known};
+        }
+    }
+    return views;
+}
+
+bool targets_votes(const struct targets *t, const struct why_quorum *q, uint32_t index)
+{
+    const Api__ConfigurationMember *m = why_member(q->witness->known, t->members[index].id);
+    return m != NULL && m->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__VOTER &&
+           cluster_pid(t->cluster, t->members[index].name) != 0;
+}
+
 /* The followers are the other running voters in order, beginning after the leader. */
 static void assign_roles(struct targets *t, const struct why_quorum *q)
 {
@@ -80,9 +99,7 @@ static void assign_roles(struct targets *t, const struct why_quorum *q)
     }
     for (uint32_t k = 0; leader < t->count && k < t->count; k++) {
         uint32_t i = (leader + k) % t->count;
-        const Api__ConfigurationMember *m = why_member(q->witness->known, t->members[i].id);
-        if (k == 0 || (m != NULL && m->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__VOTER &&
-                       cluster_pid(t->cluster, t->members[i].name) != 0)) {
+        if (k == 0 || targets_votes(t, q, i)) {
             t->roles[t->roles_count++] = i;
         }
     }
@@ -93,17 +110,11 @@ static int find_roles(struct targets *t)
 {
     const uint64_t began_ms = cli_now_ms();
     while (t->roles_count == 0) {
-        struct why_views views = {0};
         int code = targets_look(t);
         if (code != CLI_OK) {
             return code;
         }
-        for (uint32_t i = 0; i < t->count; i++) {
-            if (t->views[i] != NULL) {
-                views.at[views.count++] =
-                    (struct why_view) {t->views[i]->status, t->views[i]->known};
-            }
-        }
+        const struct why_views views = targets_views(t);
         const struct why_quorum q = why_quorum(&views);
         if (q.witness != NULL && (q.leader != NULL || q.leaderless)) {
             assign_roles(t, &q);

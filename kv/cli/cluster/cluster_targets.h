@@ -9,6 +9,7 @@
 #define SYNOD_KV_CLI_CLUSTER_CLUSTER_TARGETS_H
 
 #include "kv/cli/cluster/cluster.h"
+#include "kv/why/why.h"
 
 struct Api__NodeView;
 
@@ -35,6 +36,12 @@ int targets_init(struct targets *t, struct cluster *c);
 
 /* Asks each node that runs and is not paused for its view. That also makes it reread the faults. */
 int targets_look(struct targets *t);
+
+/* Returns the views that targets_look has found. */
+struct why_views targets_views(const struct targets *t);
+
+/* Returns whether the node runs, and is a voter in the view of q->witness. */
+bool targets_votes(const struct targets *t, const struct why_quorum *q, uint32_t index);
 
 /* Reads words that are comma-separated lists of nodes. Only roles need the nodes to respond. */
 int targets_parse(struct targets *t, char *const *words, uint32_t count, uint32_t *ret_set);

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/text/shell.h"
 #include "kv/cli/cluster/cluster.h"
+#include "kv/cli/cluster/cluster_access.h"
 #include "kv/cli/cluster/local_nodes.h"
 #include "kv/config/home_path.h"
 #include "kv/datadir/node_dir.h"
@@ -108,6 +109,12 @@ static const struct config_member *find_member(const struct cluster *c, const ch
     return NULL;
 }
 
+static int check_access(const struct cluster *c, struct buf *error)
+{
+    const char *denied = cluster_access_denied(c);
+    return denied == NULL ? OK : TEXT_FAIL(error, ERR_IO, "%s", denied);
+}
+
 /* Replaces the words in `endpoints`, or an empty list, by the addresses of the cluster's nodes. A
  * node that is down is left out, because another cluster may have taken its port. */
 static int choose_nodes(const struct cluster *c, const char *scheme, const char **endpoints,
@@ -126,6 +133,8 @@ static int choose_nodes(const struct cluster *c, const char *scheme, const char 
         if (pid > 0) {
             endpoints[(*count)++] = text_in(c->arena, "%s%s", scheme,
                                             address_text(m->client.host, m->client.port).text);
+        } else if (pid == CLUSTER_PID_UNKNOWN && check_access(c, error) != OK) {
+            return ERR_IO;
         } else if (pid < 0) {
             return TEXT_FAIL(error, ERR_IO,
                              "%s runs in another container or on another machine; give its "
@@ -147,6 +156,9 @@ static int find_in(const struct resolver *r, const char *dir, const char **endpo
 {
     struct cluster c = {.arena = r->arena, .dir = dir};
     struct tls_files own = *tls;
+    if (check_access(&c, error) != OK) {
+        return ERR_IO;
+    }
     if (dir[0] == '\0' || !node_dir_has(dir, "cluster.yaml")) {
         return TEXT_FAIL(error, ERR_IO, "there is no cluster in %s: it has no cluster.yaml",
                          shell_word(dir).text);

@@ -4,7 +4,8 @@
  * Flags come first, then the environment, and then the default. For a client, that order is
  * --endpoints and --dir, $SYNOD_ENDPOINTS, and the default endpoint with its owner (local_nodes.h).
  * For a command that handles processes (cluster_open), it is --dir, $SYNOD_CLUSTER_DIR, and
- * ./synod-data. If no cluster is there, such a command uses or suggests resolver_reached.
+ * ./synod-data. If no cluster is there, such a command suggests resolver_reached. A harmless one
+ * uses it, unless the user has named a directory.
  */
 #ifndef SYNOD_KV_CLI_CLUSTER_RESOLVER_H
 #define SYNOD_KV_CLI_CLUSTER_RESOLVER_H

@@ -10,6 +10,8 @@
 #include "base/durable.h"
 #include "base/mem.h"
 #include "base/text/shell.h"
+#include "kv/cli/cluster/cluster_access.h"
+#include "kv/cli/node/other_data.h"
 #include "kv/cli/node/serve_options.h"
 #include "kv/config/config_flat.h"
 #include "kv/datadir/node_data.h"
@@ -19,9 +21,6 @@
 #include "kv/offline/snapshot_file.h"
 
 #define NODES_DEFAULT 3
-#define ELSEWHERE_OR_FRESH                                                                         \
-    "choose another directory with --dir, or delete the data and start over with --fresh (for "    \
-    "make: DIR=PATH or FRESH=1)"
 
 /* Replaces the file as a whole. */
 static int write_config(struct cluster *c, struct bytes text)
@@ -68,7 +67,7 @@ static const struct cli_flag up_flags[] = {
     [UP_SWITCH_ENGINE] = {"switch-engine", 0, FLAG_TEXT | FLAG_IN_FULL, "ENGINE",
                           "like --engine, but also switches an existing cluster", NULL},
     [UP_DEFAULT_STORE] = {"default-store", 0, FLAG_TEXT | FLAG_IN_FULL, "STORE",
-                          "like --store, unless DIR has a cluster or a setting names a store",
+                          "like --store, unless DIR keeps its cluster or a setting names a store",
                           NULL},
     [UP_FIRST_REVISION] = {"first-revision", 0, FLAG_NUMBER, "N",
                            "first revision of a new cluster (default " HELP_NUMBER(
@@ -92,6 +91,67 @@ static const struct cli_flag up_flags[] = {
                      CLUSTER_WAIT_S) "s)",
                  NULL},
 };
+
+/* The variables of `make cluster`. */
+static const char *const up_variables[ARRAY_SIZE(up_flags)] = {
+    [UP_CONFIG] = "CONFIG", [UP_NODES] = "NODES",          [UP_ENGINE] = "ENGINE",
+    [UP_STORE] = "STORE",   [UP_SWITCH_ENGINE] = "ENGINE", [UP_BASE_PORT] = "BASE_PORT",
+    [UP_DIR] = "DIR",       [UP_DETACH] = "DETACH",        [UP_FRESH] = "FRESH",
+    [UP_TLS] = "TLS",
+};
+
+/* `make cluster` always gives --default-store. */
+static bool is_from_make(const struct cluster *c, const struct cli_args *args)
+{
+    return args->values[UP_DEFAULT_STORE].set && cli_getenv(c->cli, "MAKELEVEL") != NULL;
+}
+
+/* Returns the command with these flags, as a line for make if the user came that way. */
+static const char *up_line(const struct cluster *c, const struct cli_args *args)
+{
+    const bool make = is_from_make(c, args);
+    const char *line = make ? "make cluster" : "synod cluster up";
+    for (size_t i = 0; i < ARRAY_SIZE(up_flags); i++) {
+        const struct cli_value *v = &args->values[i];
+        const struct shell_word word = shell_word(v->text != NULL ? v->text : "1");
+        if (v->set && !make) {
+            line = cli_format(c->cli, "%s --%s", line, up_flags[i].name);
+            line = v->text != NULL ? cli_format(c->cli, "%s %s", line, word.text) : line;
+        } else if (v->set && up_variables[i] != NULL) {
+            line = cli_format(c->cli, "%s %s=%s", line, up_variables[i], word.text);
+        }
+    }
+    return line;
+}
+
+/* Refuses flags that do not fit the data in DIR, and prints the command that starts over. */
+static int refuse_misfit(const struct cluster *c, const struct cli_args *args, const char *cause)
+{
+    struct cli_args again = *args;
+    again.values[UP_FRESH].set = true;
+    again.values[UP_DIR] = (struct cli_value){.set = true, .text = c->dir};
+    if (c->engine == NULL && !args->values[UP_CONFIG].set) {
+        again.values[UP_ENGINE] = (struct cli_value){.set = true, .text = cluster_last_engine(c)};
+    }
+    return cli_fail(c->cli, CLI_LOCAL,
+                    "%s; choose another directory with %s, or delete the data and start over: %s",
+                    cause, is_from_make(c, args) ? "DIR=" : "--dir", up_line(c, &again));
+}
+
+/* Refuses a file system that nodes would refuse, and prints the command for another directory. */
+static int check_file_system(const struct cluster *c, const struct cli_args *args)
+{
+    const char *flaw = cluster_running(c) == 0 ? cluster_access_probe(c) : NULL;
+    if (flaw == NULL) {
+        return CLI_OK;
+    }
+    struct cli_args again = *args;
+    again.values[UP_FRESH].set = false; /* The other directory may have data. */
+    again.values[UP_DIR].set = false;
+    return cli_fail(c->cli, CLI_LOCAL,
+                    "%s; use a directory on a Linux file system: %s %s$HOME/" CLUSTER_DIR_DEFAULT,
+                    flaw, up_line(c, &again), is_from_make(c, args) ? "DIR=" : "--dir ");
+}
 
 /* As in cluster-configs/, where 2379 is node 1's. */
 static const uint16_t usual_ports[] = {2379, 22379, 32379, 42379, 52379, 62379, 12379};
@@ -159,10 +219,9 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
     if (!v[UP_FRESH].set && !cluster_is_new(c)) {
         engine = c->config->cluster.engine; /* the file only says what the cluster began with */
         if (v[UP_FIRST_REVISION].set && first != c->config->cluster.first_revision) {
-            return cli_fail(
-                cli, CLI_LOCAL,
-                "the cluster in %s was bootstrapped at another revision; " ELSEWHERE_OR_FRESH,
-                c->dir);
+            return refuse_misfit(
+                c, args,
+                cli_format(cli, "the cluster in %s was bootstrapped at another revision", c->dir));
         }
         first = c->config->cluster.first_revision;
     }
@@ -181,7 +240,7 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
 }
 
 /* Checks --store, which cannot move a log that exists. */
-static int check_store(const struct cluster *c, const char *store, bool fresh)
+static int check_store(const struct cluster *c, const char *store, const struct cli_args *args)
 {
     const char *names[NODES_MAX];
     uint32_t count = 0;
@@ -193,14 +252,12 @@ static int check_store(const struct cluster *c, const char *store, bool fresh)
         return cli_fail(c->cli, CLI_USAGE, "--store %.60s: choose one of %s", store,
                         cli_join(c->cli, names, count, ", "));
     }
-    count = fresh ? 0 : cluster_directories(c, names);
+    count = args->values[UP_FRESH].set ? 0 : cluster_directories(c, names);
     for (uint32_t i = 0; i < count; i++) {
         const char *found = store_kind_at(cluster_path(c, names[i], "/log"), store);
         if (strcmp(found, store) != 0) {
-            return cli_fail(c->cli, CLI_LOCAL,
-                            "the cluster in %s has its log on %s, and only a new one can "
-                            "choose; " ELSEWHERE_OR_FRESH,
-                            c->dir, found);
+            return refuse_misfit(
+                c, args, cli_format(c->cli, "the cluster in %s has its log on %s", c->dir, found));
         }
     }
     return CLI_OK;
@@ -233,11 +290,12 @@ static int replace_config(struct cluster *c, struct bytes text, const char *orig
         cli_note("warning: %s: %s", w->place, w->text);
     }
     if (!fresh && !cluster_is_new(c) && !same_cluster(c->config, wanted)) {
-        code = cli_fail(cli, CLI_LOCAL,
-                        "%s has the data of another cluster, '%s' (%u nodes): start "
-                        "that one with 'synod cluster up --dir %s', " ELSEWHERE_OR_FRESH,
-                        c->dir, c->config->cluster.name, c->config->cluster.members_count,
-                        shell_word(c->dir).text);
+        code = refuse_misfit(c, args,
+                             cli_format(cli,
+                                        "%s has the data of another cluster, '%s' (%u nodes), "
+                                        "which 'synod cluster up --dir %s' starts",
+                                        c->dir, c->config->cluster.name,
+                                        c->config->cluster.members_count, shell_word(c->dir).text));
     } else if (cluster_running(c) > 0) {
         code = cli_fail(cli, CLI_LOCAL,
                         "a cluster is running in %s: stop it first, with 'synod cluster down --dir "
@@ -251,6 +309,18 @@ static int replace_config(struct cluster *c, struct bytes text, const char *orig
     return code == CLI_OK ? write_config(c, text) : code;
 }
 
+/* Copies the section "cluster" of the file. It checks the file first, so errors name its lines. */
+static int copy_cluster(struct cli *cli, struct bytes source, const char *file, struct buf *text)
+{
+    struct config *parsed = NULL;
+    if (config_parse(source, file, &parsed, &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    config_free(parsed);
+    config_copy_cluster(source, &cli->arena, text);
+    return CLI_OK;
+}
+
 /* Which configuration: the one given, the one that is there, or a new one. */
 static int configure(struct cluster *c, const struct cli_args *args)
 {
@@ -259,7 +329,7 @@ static int configure(struct cluster *c, const struct cli_args *args)
     const char *path = cluster_path(c, "cluster", ".yaml");
     const char *store = v[UP_STORE].set ? v[UP_STORE].text : NULL;
     bool made = v[UP_NODES].set || v[UP_ENGINE].set || v[UP_BASE_PORT].set ||
-                v[UP_FIRST_REVISION].set || store != NULL;
+                v[UP_FIRST_REVISION].set || (store != NULL && given == NULL);
     bool fresh = v[UP_FRESH].set;
     made = made || (c->switches && given == NULL && (fresh || cluster_is_new(c)));
     struct buf old;
@@ -275,22 +345,30 @@ static int configure(struct cluster *c, const struct cli_args *args)
     if (partial || (given != NULL && made && err == OK)) {
         err = config_check_settings(source, given != NULL ? given : path, &c->cli->error);
     }
+    const char *kept = NULL; /* The file that replaces DIR's must not change the store. */
+    if (store == NULL && v[UP_DEFAULT_STORE].set && !config_sets_log_store(source, c->arena)) {
+        if (c->config == NULL || (given != NULL && (fresh || cluster_is_new(c)))) {
+            store = v[UP_DEFAULT_STORE].text;
+        } else if (config_sets_log_store(buf_bytes(&old), c->arena)) {
+            kept = c->config->storage.log;
+        }
+    }
+    const bool whole = (given != NULL || exists) && !made && !partial;
     int code = CLI_OK;
     if (given != NULL && made && !partial && err == OK) {
         code = cli_fail(c->cli, CLI_USAGE,
                         "--config FILE sets nodes, engine and ports: leave out --nodes, --engine, "
-                        "--store, --first-revision and --base-port, or its section 'cluster'");
+                        "--first-revision and --base-port, or its section 'cluster'");
     } else if (err != OK) {
         code = cli_fail_error(c->cli, made && !partial ? CLI_USAGE : CLI_LOCAL);
-    } else if ((given != NULL || exists) && !made && !partial) {
+    } else if (whole && (given == NULL || (store == NULL && kept == NULL))) {
         ERR_IGNORE(buf_append_bytes(&text, source)); /* as large */
     } else {
-        if (store == NULL && c->config == NULL && !config_sets_log_store(source, c->arena)) {
-            store = v[UP_DEFAULT_STORE].text;
+        code = store == NULL ? CLI_OK : check_store(c, store, args);
+        if (code == CLI_OK) {
+            code = whole ? copy_cluster(c->cli, source, given, &text) : make_text(c, args, &text);
         }
-        code = store == NULL ? CLI_OK : check_store(c, store, fresh);
-        code = code != CLI_OK ? code : make_text(c, args, &text);
-        config_copy_settings(source, store, &c->cli->arena, &text);
+        config_copy_settings(source, store != NULL ? store : kept, &c->cli->arena, &text);
         given = NULL; /* the lines of the text are not those of that file */
     }
     bool same = bytes_equal(buf_bytes(&old), buf_bytes(&text));
@@ -335,10 +413,25 @@ static int configure_restored(struct cluster *c, const struct cli_args *args)
     return code;
 }
 
+/* Creates DIR if it is missing, loads its cluster, and checks that this user can run it there. */
+static int open_directory(struct cluster *c, const struct cli_args *args)
+{
+    struct cli *cli = c->cli;
+    if (node_data_make_dirs(c->dir, &cli->failure) != OK) {
+        error_advise(&cli->failure, "give a directory this user can write to (--dir)");
+        return check_file_system(c, args) != CLI_OK ? CLI_LOCAL : cli_fail_error(cli, CLI_LOCAL);
+    }
+    int code = cluster_load(c);
+    code = code != CLI_OK ? code : cluster_check_access(c);
+    code = code != CLI_OK || args->values[UP_FRESH].set ? code : cluster_check_release(c);
+    return code != CLI_OK ? code : check_file_system(c, args);
+}
+
 static int run_up(struct cli *cli, const struct cli_args *args)
 {
     const struct cli_value *v = args->values;
     struct cluster c = {.cli = cli,
+                        .arena = &cli->arena,
                         .dir = v[UP_DIR].set ? v[UP_DIR].text : cluster_default_dir(cli)};
     if (v[UP_FRESH].set && !v[UP_DIR].set && strcmp(c.dir, CLUSTER_DIR_DEFAULT) != 0) {
         return cli_fail(cli, CLI_USAGE,
@@ -365,17 +458,16 @@ static int run_up(struct cli *cli, const struct cli_args *args)
     }
     const bool had_dir = node_dir_has(c.dir, ".");
     const bool had_file = node_dir_has(c.dir, "cluster.yaml");
-    if (node_data_make_dirs(c.dir, &cli->failure) != OK) {
-        error_advise(&cli->failure, "give a directory this user can write to (--dir)");
-        return cli_fail_error(cli, CLI_LOCAL);
-    }
     c.tls = v[UP_TLS].set;
-    int code = cluster_load(&c);
-    code = code != CLI_OK || v[UP_FRESH].set ? code : cluster_check_release(&c);
+    c.port_wait_ms = v[UP_WAIT].set ? (uint64_t) v[UP_WAIT].number : 0;
+    int code = open_directory(&c, args);
     if (code == CLI_OK) {
         code = v[UP_RESTORE].set ? configure_restored(&c, args) : configure(&c, args);
     }
     code = code != CLI_OK ? code : cluster_use_endpoints(&c);
+    if (code == CLI_OK) {
+        other_data_warn_of_serve(&c);
+    }
     if (code == CLI_OK && c.certs != NULL) {
         code = cli_cert_complete(cli, c.certs, c.config);
         cli_flush(cli);
@@ -406,7 +498,7 @@ const struct cli_command cli_cluster_up = {
         "A FILE without the section 'cluster' supplies only settings, and the flags the rest.\n",
     .examples = "  synod cluster up\n"
                 "  synod cluster up --nodes 5 --engine multipaxos --dir /tmp/five --detach\n"
-                "  synod cluster up --config cluster-configs/nodes-5.yaml --dir /tmp/other\n",
+                "  synod cluster up --config cluster-configs/paxos-5.yaml --store leveldb\n",
     CLI_FLAGS(up_flags),
     .run = run_up,
 };

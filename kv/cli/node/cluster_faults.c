@@ -13,9 +13,11 @@
 
 #include <uv.h>
 
+#include "base/libc.h"
 #include "base/mem.h"
 #include "kv/cli/cluster/cluster_targets.h"
 #include "kv/cli/commands.h"
+#include "kv/why/why.h"
 #include "net/peer/fault_list.h"
 #include "proto/live.pb-c.h"
 
@@ -34,8 +36,10 @@ struct edit {
     struct cli *cli;
     struct targets targets;
     struct fault_list list;
-    uint32_t id;          /* marks the faults that this command adds */
-    const char *duration; /* " for 5s", or "" */
+    uint32_t id;                 /* marks the faults that this command adds */
+    const char *duration;        /* " for 5s", or "" */
+    uint32_t groups[GROUPS_MAX]; /* the sets of nodes of a new partition */
+    uint32_t groups_count;
 };
 
 /* ---- The list ---- */
@@ -151,6 +155,7 @@ static int plan_partition(struct edit *e, const struct cli_args *args)
                             targets_names(t, group & ~rest));
         }
         rest &= ~group;
+        e->groups[e->groups_count++] = group;
         groups = cli_format(e->cli, "%s %s", groups, targets_names(t, group));
         links = cli_format(e->cli, "%s%s", links, links_of(e, (struct sides) {group, rest, true}));
     }
@@ -272,6 +277,28 @@ static void pause_process(uint32_t pid)
     }
 }
 
+/* Warns if a new partition leaves no group with a majority of the voters. */
+static void warn_without_quorum(const struct edit *e)
+{
+    const struct targets *t = &e->targets;
+    const struct why_views views = targets_views(t);
+    const struct why_quorum q = why_quorum(&views);
+    if (e->groups_count == 0 || q.witness == NULL) {
+        return;
+    }
+    for (uint32_t k = 0; k < e->groups_count; k++) {
+        uint32_t votes = 0;
+        for (uint32_t i = 0; i < t->count; i++) {
+            votes += targets_has(e->groups[k], i) && targets_votes(t, &q, i);
+        }
+        if (votes > q.voters / 2) {
+            return;
+        }
+    }
+    cli_note("warning: no group has a quorum of %u running voters, so the whole cluster stops",
+             q.voters / 2 + 1);
+}
+
 static int set_faults(struct edit *e, const struct cli_args *args)
 {
     const struct cluster *c = e->targets.cluster;
@@ -297,6 +324,7 @@ static int set_faults(struct edit *e, const struct cli_args *args)
             pause_process(f->pid);
         }
     }
+    warn_without_quorum(e);
     cluster_print_faults(c, &e->list);
     return CLI_OK;
 }
@@ -376,6 +404,7 @@ static int end_later(struct edit *e, uint64_t duration_ms)
     for (int fd = STDIN_FILENO; null >= 0 && fd <= STDERR_FILENO; fd++) {
         (void) dup2(null, fd); /* otherwise a pipe's reader would wait for this process */
     }
+    libc_close_range(STDERR_FILENO + 1, INT_MAX); /* The caller may have passed on a lock. */
     for (uint64_t now_ms = cli_now_ms(); now_ms < end_ms; now_ms = cli_now_ms()) {
         if (!has_own(e)) {
             return CLI_OK;

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "base/text/json.h"
+#include "kv/cli/cluster/cluster_access.h"
 #include "kv/cli/cluster/cluster_targets.h"
 #include "kv/cli/commands.h"
 #include "kv/cli/node/cli_review.h"
@@ -49,6 +50,8 @@ static void print_processes(const struct targets *t)
         int64_t pid = cluster_pid(c, name);
         if (pid > 0) {
             cli_print(c->cli, "%s runs as process %" PRId64 "\n", name, pid);
+        } else if (pid == CLUSTER_PID_UNKNOWN) {
+            cli_print(c->cli, "the process of %s is unknown\n", name);
         } else if (pid < 0) {
             cli_print(c->cli, "%s runs in another container or on another machine\n", name);
         } else {
@@ -111,6 +114,10 @@ static int show_status(const struct targets *t, const struct cli_value *format)
     code = code != CLI_OK ? code : cluster_load_faults(t->cluster, &faults);
     if (code != CLI_OK) {
         return code;
+    }
+    const char *denied = cluster_access_denied(t->cluster);
+    if (denied != NULL) {
+        cli_note("warning: %s", denied);
     }
     warn_of_other_servers(t, rows);
     cli->json = format->set && strcmp(formats[format->number], "json") == 0;
@@ -247,7 +254,7 @@ const struct cli_command cli_cluster_restart = {
 const struct cli_command cli_cluster_logs = {
     .group = "Nodes and clusters",
     .name = "cluster logs",
-    .local = LOCAL_HARMLESS,
+    .local = LOCAL_HARMLESS | LOCAL_READS,
     CLI_WORDS("[NODE...]", 0, WORDS_ANY, WORD_NODES),
     .summary = "print the logs of a local cluster",
     .description =
@@ -260,7 +267,7 @@ const struct cli_command cli_cluster_logs = {
 const struct cli_command cli_cluster_status = {
     .group = "Nodes and clusters",
     .name = "cluster status",
-    .local = LOCAL_HARMLESS | LOCAL_WARNS,
+    .local = LOCAL_HARMLESS | LOCAL_READS | LOCAL_WARNS,
     .summary = "show a local cluster's nodes, processes and faults",
     .description =
         "Prints the table of 'synod status', and for each node its process, or the last\n"

@@ -162,6 +162,7 @@ int cluster_welcome(const struct cluster *c, uint32_t running)
     }
     ASSERT(asked == CLI_OK); /* the client is already connected */
     const char *engine = running_engine(cli, rows);
+    cluster_note_engine(c, engine);
     cli_print(cli, "%u node%s ready, engine %.60s; data and logs are in %s\n", running,
               running == 1 ? " is" : "s are", engine, c->dir);
     print_stores(c, rows);

@@ -15,6 +15,7 @@
 #include "consensus/member_urls.h"
 #include "kv/cli/node/cli_review.h"
 #include "kv/cli/node/etcd_member.h"
+#include "kv/cli/node/other_data.h"
 #include "kv/cli/node/serve_options.h"
 #include "kv/config/config.h"
 #include "kv/config/etcd/etcd_node.h"
@@ -225,6 +226,12 @@ int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s)
     if (store != NULL) {
         DIAG_WARN("%s", store);
     }
+    const char *other = args->values[SERVE_DATA_DIR].set || s->options.join != NULL
+                            ? NULL
+                            : other_data_of_cluster(cli, s->config, s->options.dir.path);
+    if (other != NULL && s->options.dir.create) {
+        DIAG_WARN("data directory %s has no data; %s", s->options.dir.path, other);
+    }
     memory_limit_log(s->config, s->options.memory_limit);
     heap_trimmer_fit(s->options.memory_limit);
     s->cli = cli;
@@ -246,6 +253,10 @@ int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s)
     }
     if (cli->failure.code == OK) {
         error_add(&cli->failure, err, "%s", err_text(err));
+    }
+    if (other != NULL && cli->failure.code == ERR_NOT_FOUND) {
+        error_drop_advice(&cli->failure);
+        error_advise(&cli->failure, "%s", other);
     }
     code = err == ERR_ADDRESS_IN_USE ? CLI_PORT_IN_USE : CLI_LOCAL;
     if (s->options.self.name[0] == '\0') {
