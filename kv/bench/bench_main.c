@@ -15,6 +15,7 @@
 #include "base/spare.h"
 #include "kv/bench/bench_cpu.h"
 #include "kv/bench/bench_load.h"
+#include "kv/bench/bench_probe.h"
 #include "kv/bench/bench_show.h"
 #include "kv/cli/cluster/resolver.h"
 #include "kv/cli/frame/command.h"
@@ -33,6 +34,7 @@ static const char description[] =
     "failed may have been applied. All endpoints must be up at the start; if one goes down later,\n"
     "its calls go to the next one. Progress goes to stderr. Ctrl-C stops early and prints the "
     "report.\n\n"
+    "Unless you name endpoints, it leaves out the local nodes that cannot serve at the start.\n\n"
     "watch puts keys that have watchers, and fails unless the expected number of events arrives.\n"
     "lease gives each key its own lease, then measures keep-alives for them in turn.\n"
     "update acts like Kubernetes: it gets a key, then puts it unless it has changed. One call in\n"
@@ -152,6 +154,7 @@ struct bench_setup {
     struct arena arena;
     struct cli_login login;
     struct bench_pids pids;
+    bool named; /* The user has chosen the endpoints. */
     bool json;
     struct bench_progress shown;
     uint64_t servers_us; /* CPU when measuring began */
@@ -218,6 +221,8 @@ static int find_servers(struct bench_setup *b, const struct cli_value *v, struct
     };
     char *pids = (char *) (uintptr_t) v[SERVER_PIDS].text;
     int64_t pid;
+    b->named = r.endpoints != NULL ||
+               (r.dir == NULL && resolver_variable(environ, "SYNOD_ENDPOINTS") != NULL);
     arena_init(&b->arena, ERROR_MAX, SIZE_MAX / 2);
     int err = resolver_find(&r, b->endpoints, &b->options.endpoints_count, &b->options.tls, error);
     if (err != OK) {
@@ -310,6 +315,22 @@ static int set_options(struct bench_setup *b, const struct cli_args *args, struc
                                         u64_max(o->clients, o->streams));
     b->json = v[WRITE_OUT].number == 1;
     return find_servers(b, v, error);
+}
+
+/* If no node serves, all stay, so that the load reports why. */
+static void keep_serving_nodes(struct bench_setup *b)
+{
+    const uint32_t count = b->options.endpoints_count;
+    const uint32_t serving = b->named || count == 1 ? 0 : bench_probe(&b->options);
+    b->options.endpoints_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (serving == 0 || (serving >> i & 1) != 0) {
+            b->endpoints[b->options.endpoints_count++] = b->endpoints[i];
+        } else {
+            (void) fprintf(stderr, "synod-bench: note: leaving out %s, which cannot serve now\n",
+                           b->endpoints[i]);
+        }
+    }
 }
 
 static void on_measure(void *ctx)
@@ -431,6 +452,7 @@ int main(int argc, char **argv)
     setup.options.user = setup.login.user[0] != '\0' ? setup.login.user : NULL;
     setup.options.password = setup.login.password;
     if (err == OK) {
+        keep_serving_nodes(&setup);
         err = bench_run(&setup.options, &result, &error);
     }
     bench_show_progress_end();

@@ -22,6 +22,15 @@ def printed(text: str) -> str:
     return re.findall(r"'(synod cluster [^']*)'", text)[0]
 
 
+@pytest.mark.long
+def test_bench_leaves_out_the_nodes_that_cannot_serve(sh: Shell) -> None:
+    sh("synod cluster up -d -n 5; synod cluster partition n1,n4 n2,n3,n5; synod put k v --timeout 20s --endpoints n2")
+    for flags in "", "--dir synod-data":
+        said = sh(f"synod-bench get --total 16 {flags}")
+        assert {"2379", "42379"} <= set(re.findall(r"leaving out 127.0.0.1:(\d+)", said))
+    assert "leaving out" not in sh("synod-bench get --total 2 --timeout 200ms --endpoints n1,n2", 1)
+
+
 def test_flags_and_printed_commands_choose_between_two_clusters(sh: Shell) -> None:
     sh("synod cluster up -d -n 1; synod cluster up -d -e paxos --dir 'a b' --base-port 4000")
     sh("synod put k first --timeout 1m; SYNOD_ENDPOINTS=127.0.0.1:2379 synod --dir 'a b' put k second --timeout 1m")
