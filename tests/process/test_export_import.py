@@ -185,6 +185,16 @@ def test_an_export_that_is_killed_after_any_write_does_not_import(c):
     assert codes == [USAGE] * (len(writes) - 1) + [OK]
 
 
+@pytest.mark.parametrize("count", [10, 500])
+def test_a_small_export_has_written_everything_when_its_first_line_arrives(c, count):
+    assert c.cli("import", stdin=lines(many(count, "v" * 37))).returncode == OK
+    command = [SYNOD, "export", "--endpoints", c[1].endpoint, "--timeout=1m"]
+    for _ in range(10):
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0) as export:
+            seen = export.stdout.read(1) + export.stdout.read(1 << 20)
+        assert (export.returncode, seen.count(b"\n")) == (OK, count)
+
+
 def test_an_export_that_is_stopped_before_its_first_page_does_not_import(c):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         command = [SYNOD, "export", "--endpoints", f"127.0.0.1:{silent.getsockname()[1]}", "--timeout=1m"]

@@ -1,8 +1,10 @@
 /*
  * cli_export.c - export: writes the keys of one revision as JSON lines.
  */
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -13,6 +15,11 @@
 #include "kv/cli/transfer/last_words.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
+
+/* A small export is held back for one last write, because a reader such as grep -q may leave after
+ * any line, and a further write would then fail. */
+enum { HELD_MAX = 64 * 1024 };
+enum { LINE_END_SIZE = sizeof "}\n" - 1 };
 
 static const struct cli_flag flags[] = {
     {"rev", 0, FLAG_NUMBER, "REV", "export the state at this revision (0: now)", NULL},
@@ -26,11 +33,19 @@ struct exporter {
     struct buf lines; /* not written yet */
 };
 
-/* Writes all but the end of the last line. Each write is small enough to be atomic on a pipe, and
- * ends inside an object. So import refuses the output of an export that was killed. */
-static void write_unfinished(struct cli *cli, struct buf *lines)
+/* Returns the size of a write that no signal can cut short, because it cannot block halfway. */
+static size_t atomic_size(void)
 {
-    const size_t kept = sizeof "}\n" - 1;
+    int unread = 0;
+    const int room = fcntl(STDOUT_FILENO, F_GETPIPE_SZ) - getpagesize(); /* A byte takes a page. */
+    const bool empty = room > 0 && ioctl(STDOUT_FILENO, FIONREAD, &unread) == 0 && unread <= 1;
+    return empty ? (size_t) room : PIPE_BUF;
+}
+
+/* Writes all but the last `kept` bytes. Each write is small enough to be atomic on a pipe, and
+ * ends inside an object. So import refuses the output of an export that was killed. */
+static void write_unfinished(struct cli *cli, struct buf *lines, size_t kept)
+{
     while (lines->size > kept) {
         size_t size = u64_min(lines->size - kept, PIPE_BUF);
         while (lines->data[size - 1] == '\n' || lines->data[size] == '\n') {
@@ -55,7 +70,11 @@ static void print_page(struct cli *cli, void *ctx, const Api__RangeResponse *pag
     for (size_t i = 0; i < page->n_kvs; i++) {
         key_lines_write(cli->columns > 0 ? &cli->out : &e->lines, page->kvs[i]);
     }
-    write_unfinished(cli, &e->lines);
+    if (e->lines.size > HELD_MAX) {
+        write_unfinished(cli, &e->lines, LINE_END_SIZE);
+    } else if (e->progress.done == 0 && e->lines.size > 0) {
+        write_unfinished(cli, &e->lines, e->lines.size - 1); /* Import refuses a lone brace. */
+    }
     key_progress_add(&e->progress, page->n_kvs);
 }
 
@@ -78,6 +97,9 @@ static int run_export(struct cli *cli, const struct cli_args *args)
     last_words_set(STDOUT_FILENO,
                    KEY_LINES_INCOMPLETE "\n"); /* No output would be a valid export. */
     const int code = cli_pages(cli, &range, print_page, &e, NULL);
+    if (code != CLI_OK || e.lines.size > atomic_size()) {
+        write_unfinished(cli, &e.lines, LINE_END_SIZE);
+    }
     cli_print_bytes(cli, buf_bytes(&e.lines));
     buf_release(&e.lines);
     if (code != CLI_OK) {
