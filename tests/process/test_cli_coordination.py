@@ -379,3 +379,46 @@ def test_commands_outlast_a_frozen_node():
 @pytest.mark.long
 def test_commands_outlast_a_node_that_is_cut_off():
     outlast("paxos", cut_off)
+
+
+def test_lease_ids_survive_a_parser_that_has_only_doubles():
+    with cluster() as c:
+        held = json.loads(Job(c, "lock", "job", "--ttl", "600", "-w", "json").lines(1)[0])
+        for lease in answer(c, "lease", "grant", "600")["ID"], held["kvs"][0]["lease"]:
+            said(run(c, "put", "k", "v", "--lease", f"{int(float(lease)):x}"), OK)
+            assert f"give {lease:016x}" in run(c, "lease", "ttl", str(lease)).stderr.decode()
+
+
+# Once the file SLEPT exists, the machine seems to have been suspended for a day.
+SLEEPY_CLOCK = """
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int clock_gettime(clockid_t clock, struct timespec *t) {
+    int result = syscall(SYS_clock_gettime, clock, t);
+    t->tv_sec += clock == CLOCK_BOOTTIME && access(SLEPT, F_OK) == 0 ? 86400 : 0;
+    return result;
+}
+"""
+
+
+@pytest.mark.long
+@pytest.mark.needs("cc")
+def test_holders_give_up_when_they_wake_after_their_deadline(tmp_path, monkeypatch):
+    slept, clock = tmp_path / "slept", tmp_path / "clock.so"
+    subprocess.run(["cc", "-shared", "-fPIC", f'-DSLEPT="{slept}"', "-o", clock, "-xc", "-"],
+                   input=SLEEPY_CLOCK.encode(), check=True)
+    with cluster() as c:
+        monkeypatch.setenv("LD_PRELOAD", str(clock))
+        monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0", prepend=":")
+        holder = Job(c, "lock", "job", "--ttl=1h", "--timeout=1h", "--", *STUBBORN)
+        leader = Job(c, "elect", "boss", "me", "--ttl=1h", "--timeout=1h")
+        grandchild = holder.lines(1)[0]
+        leader.lines(2)
+        holder.process.send_signal(signal.SIGSTOP)  # The guard has to notice by itself.
+        c[1].pause()
+        time.sleep(2.2)  # The leader's next keep-alive gets stuck.
+        slept.touch()
+        wait_for(lambda: not os.path.exists(f"/proc/{grandchild}"), "the command to be killed")
+        holder.ends(TIMED_OUT, "lost 'job'", by=signal.SIGCONT)
+        leader.ends(TIMED_OUT, "lost 'boss'")

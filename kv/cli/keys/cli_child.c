@@ -12,6 +12,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -29,6 +30,13 @@ struct cli_guard {
     _Atomic uint64_t deadline_ms;
     bool expired; /* the guard sets it; we read it after its end */
 };
+
+uint64_t cli_boot_ms(void)
+{
+    struct timespec now = {0};
+    (void) clock_gettime(CLOCK_BOOTTIME, &now);
+    return (uint64_t) now.tv_sec * 1000 + (uint64_t) now.tv_nsec / 1000000;
+}
 
 /* ---- The command ---- */
 
@@ -161,7 +169,7 @@ static bool supervise(struct cli_guard *g, pid_t command, const sigset_t *signal
         if (has_ended(command)) {
             return !asked && !g->expired;
         }
-        uint64_t now = cli_now_ms();
+        uint64_t now = cli_boot_ms();
         if (!g->expired) {
             until_ms = g->deadline_ms;
         }
@@ -173,7 +181,7 @@ static bool supervise(struct cli_guard *g, pid_t command, const sigset_t *signal
         if (now >= until_ms) {
             break;
         }
-        uint64_t ms = until_ms - now;
+        uint64_t ms = u64_min(until_ms - now, CLI_NAP_MS);
         const struct timespec left = {(time_t) (ms / 1000), (int32_t) (ms % 1000) * 1000000};
         siginfo_t info;
         int number = sigtimedwait(signals, &info, &left);
@@ -193,7 +201,7 @@ static int guard_main(struct cli_guard *g, const struct cli_child *child)
     (void) prctl(PR_SET_NAME, "lock-guard");     /* nor `killall synod` end it */
     (void) prctl(PR_SET_PDEATHSIG, SIGCHLD);
     (void) prctl(PR_SET_CHILD_SUBREAPER, 1);
-    if (cli_now_ms() >= g->deadline_ms) {
+    if (cli_boot_ms() >= g->deadline_ms) {
         g->expired = true;
         return CANNOT_RUN;
     }

@@ -38,8 +38,13 @@ int cli_child_run(const struct cli_child *child, struct bytes input);
  */
 struct cli_guard;
 
+/* Returns the time of a clock that keeps running while the machine is suspended, as a lease does.
+ * Timeouts stand still meanwhile, so wait at most CLI_NAP_MS before you read it again. */
+uint64_t cli_boot_ms(void);
+enum { CLI_NAP_MS = 100 };
+
 struct cli_deadline {
-    uint64_t at_ms; /* of cli_now_ms */
+    uint64_t at_ms; /* of cli_boot_ms */
     uint64_t grace_ms;
 };
 

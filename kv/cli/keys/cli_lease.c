@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/keys/lease_id.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -23,6 +24,11 @@ int cli_parse_lease(struct cli *cli, const char *text, int64_t *ret_id)
                         "list'",
                         text);
     }
+    const uint64_t decimal = strtoull(text, NULL, 10);
+    if (decimal / LEASE_ID_MIN == 1) { /* It may also be the hexadecimal id of another client. */
+        cli_note("synod: note: lease ids are hexadecimal; if %s is from JSON, give %016" PRIx64,
+                 text, decimal);
+    }
     *ret_id = (int64_t) strtoull(text, NULL, 16);
     return CLI_OK;
 }
@@ -35,6 +41,7 @@ static int run_grant(struct cli *cli, const struct cli_args *args)
         return cli_fail(cli, CLI_USAGE, "not a %.*s", (int) cli->error.size,
                         (const char *) cli->error.data);
     }
+    grant.id = lease_id_of(cli->env->seed, 0);
     int code = cli_call(cli, CLIENT_LEASE_GRANT, true, &grant.base,
                         &api__lease_grant_response__descriptor, &answer);
     if (answer != NULL) {

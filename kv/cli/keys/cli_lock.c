@@ -15,6 +15,7 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
@@ -22,6 +23,7 @@
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/keys/cli_child.h"
+#include "kv/cli/keys/lease_id.h"
 #include "net/http/grpc.h"
 #include "proto/election.pb-c.h"
 #include "proto/lock.pb-c.h"
@@ -41,6 +43,10 @@ struct lock {
     int signal;           /* one that has asked us to end, or 0 */
     int code;
 
+    bool asking;                 /* a call of `ask` is open */
+    struct client_result answer; /* of the last one; we own its text and message */
+
+    uint32_t grants;
     int64_t lease; /* 0: none */
     uint64_t ttl_ms;
     uint64_t renewed_ms; /* when we sent the last grant or keep-alive that was acknowledged */
@@ -55,7 +61,7 @@ struct lock {
 
 static uint64_t ms_until(uint64_t at_ms)
 {
-    return at_ms - u64_min(at_ms, cli_now_ms());
+    return at_ms - u64_min(at_ms, cli_boot_ms());
 }
 
 static uint64_t renewal_ms(const struct lock *l)
@@ -139,8 +145,9 @@ static struct client_result write_lease(struct lock *l, const char *path,
 static struct client_result grant(struct lock *l)
 {
     struct Api__LeaseGrantRequest request = API__LEASE_GRANT_REQUEST__INIT;
+    request.id = lease_id_of(l->cli->env->seed, l->grants++);
     request.ttl = (int64_t) (l->ttl_ms + 999) / 1000;
-    l->renewed_ms = cli_now_ms();
+    l->renewed_ms = cli_boot_ms();
     struct client_result result = write_lease(l, CLIENT_LEASE_GRANT, &request.base);
     const struct Api__LeaseGrantResponse *lease =
         cli_decode(l->cli, &result, &api__lease_grant_response__descriptor);
@@ -172,15 +179,49 @@ static uint64_t timeout_ms(const struct lock *l, uint64_t until_ms)
     return u64_min(l->cli->timeout_ms, ms_until(until_ms) + 1);
 }
 
+static void drop_answer(struct lock *l)
+{
+    free((void *) (uintptr_t) l->answer.text);
+    blob_unref(l->answer.message);
+}
+
+static void on_answer(void *ctx, const struct client_result *result)
+{
+    struct lock *l = ctx;
+    drop_answer(l);
+    l->answer = *result;
+    l->answer.text = xstrdup(result->text);
+    blob_ref(result->message);
+    l->asking = false;
+    client_blocking_wake(l->cli->client);
+}
+
+/* Like cli_try, but a holder gives up as soon as it wakes from a sleep beyond its deadline. */
+static struct client_result ask(struct lock *l, struct client_request call,
+                                const struct ProtobufCMessage *request)
+{
+    struct client *client = client_blocking_client(l->cli->client);
+    call.message = pb_blob(request);
+    call.on_done = on_answer;
+    call.ctx = l;
+    const uint64_t id = client_call(client, &call);
+    blob_unref(call.message);
+    for (l->asking = true; l->asking && (l->key.size == 0 || !is_lost(l));) {
+        client_blocking_wait(l->cli->client, CLI_NAP_MS, -1);
+    }
+    client_cancel(client, id);
+    return l->asking ? (struct client_result){.outcome = CLIENT_TIMED_OUT, .text = ""} : l->answer;
+}
+
 static bool renew(struct lock *l, int32_t endpoint)
 {
     struct Api__LeaseKeepAliveRequest request = API__LEASE_KEEP_ALIVE_REQUEST__INIT;
     const struct client_request call = {.path = CLIENT_LEASE_KEEP_ALIVE,
                                         .timeout_ms = timeout_ms(l, deadline_ms(l)),
                                         .endpoint = endpoint};
-    uint64_t sent_ms = cli_now_ms();
+    uint64_t sent_ms = cli_boot_ms();
     request.id = l->lease;
-    struct client_result result = cli_try(l->cli, call, &request.base);
+    struct client_result result = ask(l, call, &request.base);
     const struct Api__LeaseKeepAliveResponse *lease =
         cli_decode(l->cli, &result, &api__lease_keep_alive_response__descriptor);
     note_denial(l, &result);
@@ -201,7 +242,7 @@ static const struct Api__RangeResponse *read_key(struct lock *l, uint64_t until_
                                         .timeout_ms = timeout_ms(l, until_ms),
                                         .endpoint = CLIENT_ANY};
     request.key = PB_DATA(l->key);
-    struct client_result result = cli_try(l->cli, call, &request.base);
+    struct client_result result = ask(l, call, &request.base);
     const struct Api__RangeResponse *range =
         cli_decode(l->cli, &result, &api__range_response__descriptor);
     l->gone |= range != NULL && (range->n_kvs == 0 || range->header == NULL);
@@ -301,7 +342,7 @@ static void hold(struct lock *l)
 {
     while (is_wanted(l) && !is_lost(l)) {
         if (ms_until(renewal_ms(l)) > 0) {
-            rest(l, ms_until(renewal_ms(l)));
+            rest(l, u64_min(ms_until(renewal_ms(l)), CLI_NAP_MS));
         } else if (renew(l, CLIENT_ANY)) {
             if (l->guard != NULL) {
                 cli_guard_move(l->guard, deadline_ms(l));
@@ -341,7 +382,7 @@ static int hold_for_command(struct lock *l, const struct Api__RangeResponse *hel
         return cli_fail(l->cli, CLI_LOCAL, "cannot start a process: %s", strerror(errno));
     }
     hold(l);
-    cli_guard_move(l->guard, u64_min(cli_now_ms(), deadline_ms(l)));
+    cli_guard_move(l->guard, u64_min(cli_boot_ms(), deadline_ms(l)));
     return cli_guard_finish(l->guard, &status) ? status : fail_lost(l);
 }
 
@@ -395,6 +436,7 @@ static int run(struct lock *l, const struct cli_args *args)
         cli_note("synod %s: cannot release '%s'; it will be released when the lease expires",
                  l->cli->command->name, l->name);
     }
+    drop_answer(l);
     if (l->code == CLI_SIGNALED + SIGINT) {
         die_of_sigint();
     }
@@ -422,7 +464,7 @@ const struct cli_command cli_lock = {
         "is killed with all its children, and synod exits with 4. The command is also stopped if\n"
         "synod is killed, or finds the key deleted (exit code 1).\n\n"
         "A second process, lock-guard, enforces this. If that is killed, the command's children\n"
-        "keep running, and nothing is stopped while the machine is suspended. So pass\n"
+        "keep running, and after a suspend the command runs briefly before it is killed. So pass\n"
         "SYNOD_LOCK_REV, which increases with each holder, to the resource as a fencing token.\n"
         "SYNOD_LOCK_KEY is the lock's key. ETCD_LOCK_REV and ETCD_LOCK_KEY have the same values.\n",
     .examples = "  synod lock backup -- rsync -a data/ archive/\n"
