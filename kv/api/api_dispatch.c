@@ -209,12 +209,27 @@ static int stream_start(struct api_call *call)
     return err;
 }
 
+/* etcdctl repeats a Snapshot that is Unavailable, and has no deadline. Synod's own clients need
+ * that status to move on; their request names a format, whereas etcd's is empty. */
+static bool snapshot_is_hopeless(const struct api_call *call, int err)
+{
+    enum { PATIENCE_US = 20 * 1000 * 1000 };
+    const struct api *a = call->api;
+    return call->method->execute == api_snapshot && blob_bytes(call->message).size == 0 &&
+           (err == ERR_NO_LEADER || err == ERR_TIMEOUT) && a->lost_us <= a->node.now_us &&
+           a->node.now_us - a->lost_us >= PATIENCE_US;
+}
+
 static void caught_up(struct api_call *call, const struct replica_reply *reply)
 {
     call->answer = NULL;
     call->share.syncing = false;
     call->caught_up = true;
-    if (reply->err != OK) {
+    if (snapshot_is_hopeless(call, reply->err)) {
+        api_finish(call, GRPC_FAILED_PRECONDITION,
+                   "synod: a snapshot needs a quorum, which this member cannot reach; try another "
+                   "member; only if a majority is gone for good, see 'synod repair --help'");
+    } else if (reply->err != OK) {
         api_fail(call, reply->err);
     } else {
         start(call);

@@ -348,6 +348,36 @@ TEST(test_api_snapshot_waits_for_a_read_point)
     assert_string_equal(c->text, "etcdserver: request timed out");
 }
 
+static int status_after_timeout(const struct front_call *c)
+{
+    settle();
+    front_pass(2 * front.options.request_timeout_us);
+    return c->status;
+}
+
+TEST(test_api_snapshot_long_without_a_quorum_fails_for_good_only_for_clients_of_etcd)
+{
+    front_end();
+    front_make(3);
+    front.options.request_timeout_us = 1000000;
+    front_start();
+    front.reads_stalled = true;
+    node_lead(0);
+    front_pass(1);
+    assert_false(api_serving(front.api));
+    front_pass(15000000);
+    assert_int_equal(status_after_timeout(snapshot_ask()), GRPC_UNAVAILABLE);
+    front_pass(3000000);
+    const struct front_call *c = snapshot_ask();
+    assert_int_equal(status_after_timeout(c), GRPC_FAILED_PRECONDITION);
+    assert_non_null(strstr(c->text, "try another member"));
+    c = front_unary(SNAPSHOT, API_NEW(SnapshotRequest, snapshot_request, .synod_format = "synod"));
+    assert_int_equal(status_after_timeout(c), GRPC_UNAVAILABLE);
+    c = front_unary("/etcdserverpb.Auth/UserList",
+                    API_NEW(AuthUserListRequest, auth_user_list_request));
+    assert_int_equal(status_after_timeout(c), GRPC_UNAVAILABLE);
+}
+
 TEST(test_api_snapshots_are_limited_and_hold_nothing_for_ever)
 {
     write_large();
