@@ -506,7 +506,7 @@ struct disk_status {
     uint64_t log_wait_us;   /* for so long writes of the log have waited, and none was done */
     uint64_t state_wait_us; /* of a flush, or of a read that applying waits for */
     const char *hangs;      /* which disk does: "log" or "state"; NULL: none */
-    bool refusing;          /* calls get ERR_DISK_HANGS */
+    bool refusing;          /* calls get ERR_DISK_HANGS, or with log_deleted ERR_UNREADABLE */
     bool log_deleted;       /* See replica_log_deleted. */
     bool may_mend; /* the cluster can do without what is damaged here: the pump ends this life */
 };

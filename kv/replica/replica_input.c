@@ -8,9 +8,12 @@
 
 /* Calls. */
 
-static int admit(struct replica *r, uint64_t id, size_t bytes, enum call_room room, bool may_wait)
+static int admit_as(struct replica *r, uint64_t id, size_t bytes, enum call_room room, bool may_wait,
+                    bool serializable)
 {
-    int disk = r->disk.status.refusing ? ERR_DISK_HANGS : OK;
+    /* Without a log and a quorum, such a read is the last way to save the keys. */
+    const bool rescues = serializable && r->disk.status.log_deleted;
+    int disk = r->disk.status.refusing && !rescues ? disk_monitor_refusal(&r->disk) : OK;
     const struct call_admission admission = {
         .id = id,
         .bytes = bytes,
@@ -22,9 +25,16 @@ static int admit(struct replica *r, uint64_t id, size_t bytes, enum call_room ro
     return call_table_admit(&r->calls, &admission);
 }
 
-static int admit_request(struct replica *r, uint64_t id, size_t bytes, struct replica_admission how)
+static int admit(struct replica *r, uint64_t id, enum call_room room)
 {
-    return admit(r, id, bytes, how.reserve ? ROOM_OPERATOR : ROOM_ORDINARY, how.may_wait);
+    return admit_as(r, id, 0, room, false, false);
+}
+
+static int admit_request(struct replica *r, uint64_t id, size_t bytes, struct replica_admission how,
+                         bool serializable)
+{
+    const enum call_room room = how.reserve ? ROOM_OPERATOR : ROOM_ORDINARY;
+    return admit_as(r, id, bytes, room, how.may_wait, serializable);
 }
 
 int replica_write(struct replica *r, const struct replica_write_args *args)
@@ -36,7 +46,7 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     if (r->disk.status.log_deleted) {
         return ERR_UNREADABLE;
     }
-    int err = admit_request(r, args->call, args->request.size, args->admission);
+    int err = admit_request(r, args->call, args->request.size, args->admission, false);
     if (err != OK) {
         return err;
     }
@@ -70,7 +80,7 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
 
 int replica_read(struct replica *r, const struct replica_read_args *args)
 {
-    int err = admit_request(r, args->call, args->request.size, args->admission);
+    int err = admit_request(r, args->call, args->request.size, args->admission, args->serializable);
     if (err == OK) {
         struct call *call = call_table_open(&r->calls, args->call, CALL_READ, args->deadline_us);
         read_queue_add(&r->reads, call, args);
@@ -80,7 +90,7 @@ int replica_read(struct replica *r, const struct replica_read_args *args)
 
 int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *args)
 {
-    int err = admit(r, args->call, 0, ROOM_KEEP_ALIVE, false);
+    int err = admit(r, args->call, ROOM_KEEP_ALIVE);
     if (err == OK) {
         struct call *call =
             call_table_open(&r->calls, args->call, CALL_KEEP_ALIVE, args->deadline_us);
@@ -92,7 +102,7 @@ int replica_keep_alive(struct replica *r, const struct replica_keep_alive_args *
 int replica_change(struct replica *r, const struct replica_change_args *args)
 {
     int err = reconfig_validate(&args->change);
-    err = err != OK ? err : admit(r, args->call, 0, ROOM_OPERATOR, false);
+    err = err != OK ? err : admit(r, args->call, ROOM_OPERATOR);
     if (err == OK) {
         struct call *call = call_table_open(&r->calls, args->call, CALL_CHANGE, args->deadline_us);
         reconfig_add(&r->reconfig, call, args);
@@ -102,7 +112,7 @@ int replica_change(struct replica *r, const struct replica_change_args *args)
 
 int replica_scan(struct replica *r, const struct replica_scan_args *args)
 {
-    int err = admit(r, args->call, 0, ROOM_OPERATOR, false);
+    int err = admit(r, args->call, ROOM_OPERATOR);
     if (err == OK) {
         enum call_kind kind = args->snapshot ? CALL_SNAPSHOT : CALL_HASH;
         struct call *call = call_table_open(&r->calls, args->call, kind, args->deadline_us);
@@ -142,7 +152,7 @@ int replica_log_read(struct replica *r, struct log_span span, struct buf *run, u
 
 int replica_log_load(struct replica *r, uint64_t call, struct log_span span)
 {
-    int err = admit(r, call, 0, ROOM_OPERATOR, false);
+    int err = admit(r, call, ROOM_OPERATOR);
     if (err == OK) {
         log_reader_load(&r->log_reader, call_table_open(&r->calls, call, CALL_SNAPSHOT, UINT64_MAX),
                         span);
@@ -152,7 +162,7 @@ int replica_log_load(struct replica *r, uint64_t call, struct log_span span)
 
 int replica_defragment(struct replica *r, uint64_t call)
 {
-    int err = admit(r, call, 0, ROOM_OPERATOR, false);
+    int err = admit(r, call, ROOM_OPERATOR);
     if (err == OK) {
         defragmenter_ask(&r->defragmenter,
                          call_table_open(&r->calls, call, CALL_DEFRAGMENT, UINT64_MAX));

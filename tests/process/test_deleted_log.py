@@ -44,6 +44,25 @@ def test_nodes_without_a_log_are_no_part_of_a_quorum(engine):
         assert c.cli("get", "--prefix", "", "--consistency", "s", node=2).stdout.split() == [b"k", b"v"]
 
 
+def test_a_refused_backup_does_not_blame_the_disk_and_the_keys_stay_readable():
+    sections = settings(STORES[0])
+    sections["timing"]["disk_stuck_ms"] = 200
+    with Cluster(nodes=2, sections=sections) as c:  # One other node is too few to heal it.
+        c.start()
+        wait_for(lambda: c.cli("put", "a", "1", node=2).returncode == OK, "a put")
+        delete(Path(c[2].data_dir, "log"))
+        c[2].says("log was deleted")
+
+        def refusal():
+            c.cli("put", "k", "lost", "--timeout=200ms", node=1)
+            save = synod("snapshot", "save", f"{c.dir}/backup", "--endpoints", c[2].endpoint, "--timeout=500ms")
+            return b"try another node" in save.stderr and save.stderr
+
+        assert b"copy of the data is damaged" in wait_for(refusal, "node 2 to refuse a backup")
+        c[1].kill()
+        assert c.cli("get", "--prefix", "", "--consistency", "s", node=2).stdout.split() == [b"a", b"1"]
+
+
 @pytest.mark.parametrize("store", STORES)
 def test_the_last_copy_still_gives_a_backup(store):
     with Cluster(nodes=1, sections=settings(store)) as c:

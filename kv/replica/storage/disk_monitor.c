@@ -26,6 +26,11 @@ static uint64_t tombstones_us(const struct state *state)
     return (state_unwritten(state) - state_backlog(state)) / BYTES_PER_US;
 }
 
+int disk_monitor_refusal(const struct disk_monitor *d)
+{
+    return d->status.log_deleted ? ERR_UNREADABLE : ERR_DISK_HANGS;
+}
+
 static void watch_waits(struct disk_monitor *d)
 {
     struct context *ctx = d->ctx;
@@ -49,7 +54,7 @@ static void watch_waits(struct disk_monitor *d)
     /* A flush holds up no call until memory is full. */
     bool refusing = ctx->degraded && (log || read_us > stuck_us || context_overloaded(ctx));
     if (refusing && !d->status.refusing) {
-        call_table_refuse_all(d->calls, ERR_DISK_HANGS);
+        call_table_refuse_all(d->calls, disk_monitor_refusal(d));
     }
     const char *disk = log ? "log" : "state";
     d->status = (struct disk_status) {.log_wait_us = verdict.write_wait_us,

@@ -37,4 +37,8 @@ void disk_monitor_tick(struct disk_monitor *d);
 /* Implements replica_disk_damaged. */
 void disk_monitor_damaged(struct disk_monitor *d, uint8_t damage);
 
+/* Returns the error for calls while status.refusing. Writes to a deleted log never end either, but
+ * the disk is not to blame. */
+int disk_monitor_refusal(const struct disk_monitor *d);
+
 #endif
