@@ -139,6 +139,11 @@ static void find(struct server *s, const char *key, const char *address, struct 
     ERR_IGNORE(uv_timer_stop(s->timer));
     s->timer->data = NULL;
     address_lookup_cancel(n.lookup);
+    if (!numeric && address_is_loopback(place->host.text) && !strcasestr(host.text, "localhost")) {
+        DIAG_WARN("%s resolves to loopback here (%s), so other machines cannot reach port %u; if "
+                  "they need to, correct /etc/hosts, or set node.%s to 0.0.0.0:%u",
+                  host.text, place->host.text, place->port, key, place->port);
+    }
 }
 
 /* A list may name one place twice, also as a host name and its address. */

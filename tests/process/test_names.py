@@ -205,3 +205,15 @@ def test_a_silent_name_server_holds_up_nothing():
         assert c.get("k", endpoints=[c[5].endpoint, c[1].endpoint]) == "v"
         assert c.stop() == {1: OK, 2: OK, 3: OK}
         assert not any("left open" in n.log() for n in c.nodes.values())
+
+
+@in_namespaces
+def test_a_node_says_that_its_name_resolves_to_loopback():
+    names(db1="127.0.1.1", localhost="127.0.0.1")
+    with cluster("db1", "localhost") as c:
+        c.start(ready=False)
+        for i in c.ids:
+            c[i].says("serving clients on")
+        assert "db1 resolves to loopback here (127.0.1.1)" in c[1].log()
+        assert f"node.listen_peer to 0.0.0.0:{c[1].peer_port}" in c[1].log()
+        assert "resolves to loopback" not in c[2].log()
