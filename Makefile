@@ -77,6 +77,14 @@ DIR_IN_DOUBT = $(if $(call typed,DIR),,$(findstring environment,$(origin DIR))$(
 FRESH_FLAG = $(if $(filter-out 0 1,$(call typed,FRESH)),$(error FRESH must be 1 or 0))$(if $(filter 1,$(call typed,FRESH)), \
   $(if $(DIR_IN_DOUBT),$(error FRESH=1 deletes data, so give DIR on the command line too),--fresh))
 
+# These names are common in the environment, so there they count only with a value that the target can use.
+ifeq ($(origin STORE),environment)
+compare: STORE := $(if $(filter-out 0,$(REAL)),$(filter leveldb segments memory,$(value STORE)))
+endif
+ifeq ($(origin BASE),environment)
+bench: BASE := $(shell git rev-parse -q --verify "$$BASE^{commit}" 2>/dev/null)
+endif
+
 cluster:
 	@scripts/install-deps --only bash
 	@$(BRIEF_SUBMAKE) $(BIN)/synod $(BIN)/synod-bench

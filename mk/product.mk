@@ -26,7 +26,9 @@ PROGRAMS := $(BIN)/synod $(BIN)/synod-bench $(BIN)/synod-sim
 $(BIN)/synod: $(OBJ)/kv/main.o $(LIBRARIES)
 $(BIN)/synod-bench: $(OBJ)/kv/bench/bench_main.o $(LIBRARIES)
 
+# From version 1.5.1 on, protoc-c calls itself deprecated. It runs only where protoc is missing.
 $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto
 	@mkdir -p $(GEN)
 	@echo '  PROTO $<'
-	@$(PROTOC_C) -I. -I$$($(PKG_CONFIG) --variable=includedir libprotobuf-c) --c_out=$(GEN) $<
+	@said=$$($(PROTOC_C) -I. -I$$($(PKG_CONFIG) --variable=includedir libprotobuf-c) --c_out=$(GEN) $< 2>&1); \
+	  status=$$?; printf %s "$$said" | grep -v 'protoc-c. is deprecated' >&2; exit $$status
