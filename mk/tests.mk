@@ -46,7 +46,8 @@ RUN_BY_check-core-objects := $(BIN)/synod $(BIN)/synod-sim
 RUN_BY_test_shared_leveldb.py := $(SHARED_TESTS)
 RUN_BY_test_bench_scale.py := $(NODE_PROGRAMS)
 RUN_BY_test_library.py := library
-RUN_NOTHING := $(patsubst %,tests/process/test_%.py,install_deps make_test no_hidden_failure page_colours release_check)
+RUN_BY_test_library_abi.py := library
+RUN_NOTHING := $(patsubst %,tests/process/test_%.py,install_deps make_test no_hidden_failure page_colours release_check scripts)
 check: $(RUN_BY_test_lessons.py) $(SHARED_TESTS)
 
 # A process test gets a node with its load and its disk faults. It may also reach the simulator, directly or

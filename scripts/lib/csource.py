@@ -4,6 +4,8 @@ import os
 import re
 import sys
 
+from usage import check_usage
+
 FOLDERS = ("base", "consensus", "proto", "net", "kv", "lab", "tests")
 NOT_CODE = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'""", re.S)
 
@@ -11,6 +13,7 @@ NOT_CODE = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\
 def root_of(argv):
     """The tree to check: the first argument, or the checkout the script is in."""
     if len(argv) > 1:
+        check_usage(os.path.isdir(argv[1]))
         return os.path.abspath(argv[1])
     return os.path.dirname(os.path.dirname(os.path.abspath(argv[0])))
 

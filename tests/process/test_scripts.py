@@ -1,0 +1,76 @@
+# run-tests: long
+"""The scripts explain themselves, and the build bears what a user's machine brings along."""
+
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from synod_cluster import PATIENCE, ROOT
+
+ENTRIES = sorted(path for path in Path(ROOT, "scripts").glob("[a-z]*"))
+
+
+def run(*command, cwd=ROOT, **variables):
+    env = {"PATH": os.environ["PATH"], **variables}
+    return subprocess.run(command, cwd=cwd, env=env, capture_output=True, text=True, timeout=PATIENCE, check=False)
+
+
+@pytest.mark.parametrize("name", [path.name for path in ENTRIES if path.is_file() and path.suffix != ".yaml"])
+def test_help_prints_the_description_of_the_script(name, tmp_path):
+    script = Path(ROOT, "scripts", name)
+    done = run(script, "--help", cwd=tmp_path)
+    assert (done.returncode, done.stderr) == (0, "")
+    first_words = script.read_text().splitlines()[1].strip('#" ').split()[:5]
+    assert " ".join(first_words) in " ".join(done.stdout.split())
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("command", ["break", "pack-wasm", "check-style --what", "check-docs nowhere"])
+def test_wrong_arguments_get_the_usage(command):
+    done = run(*f"scripts/{command}".split())
+    assert done.returncode == 2 and f"    scripts/{command.split()[0]} " in done.stderr
+
+
+def test_the_index_names_every_entry():
+    named = re.findall(r"`([\w.-]+)`", Path(ROOT, "scripts/README.md").read_text())
+    assert set(named) - {"--help"} == {path.name for path in ENTRIES}
+
+
+@pytest.mark.needs("git")
+def test_git_for_windows_keeps_all_bytes(tmp_path):
+    files = {"script": b"#!/bin/sh\n", "input.yaml": b"a: 1\r\n"}
+    shutil.copy(Path(ROOT, ".gitattributes"), tmp_path)
+    for name, data in files.items():
+        (tmp_path / name).write_bytes(data)
+    for words in "init", "add .", "checkout-index -a --prefix=clone/":
+        run("git", "-c", "core.autocrlf=true", *words.split(), cwd=tmp_path).check_returncode()
+    assert {name: (tmp_path / "clone" / name).read_bytes() for name in files} == files
+
+
+@pytest.mark.needs("git", f"{ROOT}/.git")
+def test_exported_variables_count_only_where_they_fit():
+    def plan(words, **variables):
+        done = run("make", "-n", "MAKE=:", "V=1", *words.split(), **variables)
+        assert done.returncode == 0, done
+        return done.stdout
+
+    assert "--store" not in plan("compare", STORE="leveldb") + plan("compare REAL=1", STORE="/srv/shop")
+    assert "--store 'leveldb'" in plan("compare REAL=1", STORE="leveldb")
+    assert "--base" not in plan("bench", BASE="/opt/app")
+    assert "--base" in plan("bench", BASE="HEAD")
+    assert "--base 'typo'" in plan("bench BASE=typo", BASE="HEAD")
+
+
+def test_only_the_deprecation_of_protoc_c_is_hidden(tmp_path):
+    def generate(rest):
+        warning = "[libprotobuf WARNING protoc-gen-c/main.cc:44] `protoc-c` is deprecated. Please use `protoc` instead!"
+        (tmp_path / "protoc-c").write_text(f"echo '{warning}' >&2; {rest}")
+        return run("make", f"OUT={tmp_path}", f"PROTOC_C=sh {tmp_path}/protoc-c", tmp_path / "gen/proto/rpc.pb-c.c")
+
+    good, bad = generate("true"), generate("echo a syntax error >&2; false")
+    assert (good.returncode, good.stderr) == (0, "")
+    assert bad.returncode != 0 and bad.stderr.startswith("a syntax error\n")
