@@ -13,10 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from bench_cluster import System
+from bench_cluster import LONG, System
 from commands import intercept, relay
 from console import CLUSTER, blocks, console
 from load import BENCH
+from slow_machine import scaled, unless_stalled
 from synod_cluster import PATIENCE, ROOT, SYNOD, Cluster, wait_for
 
 
@@ -28,46 +29,49 @@ def put(endpoint, words, **streams):
                             stdout=subprocess.PIPE, text=True, **streams)
 
 
-def stalled_until_the_end(words):
+def stalled_until_the_end(words, seconds=2.2):
     """The report of 2,000 puts in two seconds by four clients. The first is held up on its way, and
     all behind it, until all are due."""
     with Cluster(nodes=1) as c:
         c.start()
         flags = f"--rate 1000 --duration 2s --clients 4 --connections 1 --sequential -w json {words}"
         with intercept(lambda at: put(at, flags)) as (client, bench):
-            relay(client, c[1], FIRST_KEY, before=lambda: time.sleep(2.2))
+            relay(client, c[1], FIRST_KEY, before=lambda: time.sleep(seconds))
         return json.loads(bench.result().communicate(timeout=PATIENCE)[0])
 
 
 def test_open_loop_charges_a_stall_to_every_call_that_was_due():
-    r = stalled_until_the_end(f"--timeout {PATIENCE:.0f}s")
+    r = stalled_until_the_end(f"--timeout {LONG}s")  # The last call waits for at least 500 syncs.
     assert (r["done"], r["failed"]) == (2000, 0) and r["late"] > 1000, r
     assert r["p50_us"] > 200000, r  # a closed loop would show four slow calls
 
 
-def test_calls_that_time_out_count_in_the_percentiles():
-    r = stalled_until_the_end("--timeout 100ms")
-    assert r["done"] + r["failed"] == 2000 and r["failed"] == r["timed_out"] > 1000, r
-    assert r["p50_us"] >= 100000, r
+@scaled
+def test_calls_that_time_out_count_in_the_percentiles(scale):
+    with unless_stalled(0.25 * scale):  # The first call has to connect and leave within its timeout.
+        r = stalled_until_the_end(f"--timeout {500 * scale}ms", 2.1 + 0.5 * scale)
+        assert r["done"] + r["failed"] == 2000 and r["failed"] == r["timed_out"] > 1000, r
+    assert r["p50_us"] >= 500000 * scale, r
 
 
 def test_calls_beyond_the_limit_of_a_connection_are_sent_in_order():
     with Cluster(nodes=1, sections={"limits": {"streams_max": 1}}) as c:
         c.start()
         # A client sends up to 100 calls before it knows the limit, and repeats those that are refused.
-        flags = f"--clients 200 --connections 1 --total 500 --sequential --timeout {PATIENCE:.0f}s"
-        report = put(c[1].endpoint, flags).communicate(timeout=PATIENCE)[0]
+        flags = f"--clients 200 --connections 1 --total 500 --sequential --timeout {LONG}s"  # Each takes a sync.
+        report = put(c[1].endpoint, flags).communicate(timeout=LONG)[0]
         assert re.match(r"put: 500 done, 0 failed in \S+ s: \d+/s\n", report), report
         listed = json.loads(c.cli("get", "k", "--prefix", "-w", "json").stdout)["kvs"]
         revisions = [int(kv["mod_revision"]) for kv in listed][100:]
         assert len(revisions) == 400 and revisions == sorted(revisions)
 
 
-def test_calls_that_time_out_behind_a_full_connection_do_not_make_the_server_unreachable():
-    with Cluster(nodes=1) as c:
+@scaled
+def test_calls_that_time_out_behind_a_full_connection_do_not_make_the_server_unreachable(scale):
+    with Cluster(nodes=1) as c, unless_stalled(0.25 * scale):
         c.start()
         c[1].pause()  # its kernel still accepts the connection
-        bench = put(c[1].endpoint, "--clients 200 --connections 1 --total 200 --timeout 500ms -w json")
+        bench = put(c[1].endpoint, f"--clients 200 --connections 1 --total 200 --timeout {500 * scale}ms -w json")
         report = bench.communicate(timeout=PATIENCE)[0]
         c[1].resume()
         assert bench.returncode == 1 and json.loads(report)["timed_out"] == 200, report

@@ -9,9 +9,10 @@ import subprocess
 from pathlib import Path
 
 from load import BENCH
-from synod_cluster import CALL_TIMEOUT, OK, Cluster, synod, wait_for
+from synod_cluster import OK, Cluster, synod, wait_for
 
 VALUE_BYTES, KEYS = 500_000, 700
+LONG_S = 600  # One call converts the whole state, which takes hundreds of syncs.
 MISFIT = "does not match the state"
 
 
@@ -21,7 +22,7 @@ def put(c, count):
 
 
 def do(c, *words):
-    done = synod(*words, "--endpoints", c[1].endpoint, "--timeout", CALL_TIMEOUT)
+    done = synod(*words, "--endpoints", c[1].endpoint, "--timeout", f"{LONG_S}s", timeout=LONG_S + 5)
     assert done.returncode == OK, done
     return done.stdout
 
