@@ -32,9 +32,8 @@ const struct cli_flag cli_common_flags[] = {
     [COMMON_CERT] = CLI_FLAG_CERT,
     [COMMON_KEY] = CLI_FLAG_KEY,
     [COMMON_TIMEOUT] = {"timeout", 0, FLAG_DURATION, "TIME",
-                        "timeout of each request, including retries (default " HELP_NUMBER(
-                            CLI_TIMEOUT_S) "s); a range read that misses it asks once more, for "
-                                           "fewer keys",
+                        "timeout per request, with retries (default " HELP_NUMBER(
+                            CLI_TIMEOUT_S) "s); a page of keys may take it twice",
                         NULL},
     [COMMON_COMMAND_TIMEOUT] = {"command-timeout", 0, FLAG_DURATION | FLAG_IN_FULL, "TIME",
                                 "etcdctl's name for --timeout", NULL},

@@ -8,8 +8,8 @@
 
 /* Calls. */
 
-static int admit_as(struct replica *r, uint64_t id, size_t bytes, enum call_room room, bool may_wait,
-                    bool serializable)
+static int admit_as(struct replica *r, uint64_t id, size_t bytes, enum call_room room,
+                    bool may_wait, bool serializable)
 {
     /* Without a log and a quorum, such a read is the last way to save the keys. */
     const bool rescues = serializable && r->disk.status.log_deleted;

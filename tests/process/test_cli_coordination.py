@@ -384,7 +384,9 @@ def test_commands_outlast_a_node_that_is_cut_off():
 def test_lease_ids_survive_a_parser_that_has_only_doubles():
     with cluster() as c:
         held = json.loads(Job(c, "lock", "job", "--ttl", "600", "-w", "json").lines(1)[0])
-        for lease in answer(c, "lease", "grant", "600")["ID"], held["kvs"][0]["lease"]:
+        said(run(c, "put", "t", "v", "--ttl", "600"), OK)
+        keys = held["kvs"] + answer(c, "get", "t")["kvs"]
+        for lease in answer(c, "lease", "grant", "600")["ID"], *(key["lease"] for key in keys):
             said(run(c, "put", "k", "v", "--lease", f"{int(float(lease)):x}"), OK)
             assert f"give {lease:016x}" in run(c, "lease", "ttl", str(lease)).stderr.decode()
 

@@ -10,6 +10,7 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/cli_range.h"
 #include "kv/cli/keys/delete_parts.h"
+#include "kv/cli/keys/lease_id.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -61,6 +62,7 @@ static int grant_lease(struct cli *cli, int64_t ttl_s, int64_t *ret_id)
         .if_unknown = "an empty lease may exist until it expires, but the key was not written",
     };
     grant.ttl = ttl_s;
+    grant.id = lease_id_of(cli->env->seed, 0);
     int code = cli_ask(cli, &question, &answer);
     if (code == CLI_OK) {
         const struct Api__LeaseGrantResponse *lease = (void *) answer;
