@@ -1,4 +1,4 @@
-"""What scripts/bench measures over slow and long links. docs/internals/workloads.md has the method."""
+"""What scripts/bench measures over slow and long links. docs/internals/benchmarks.md has the method."""
 
 import contextlib
 import http.client

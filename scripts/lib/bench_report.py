@@ -99,14 +99,6 @@ ROWS = (
     Row("CPU of an idle cluster, of one core", "idle", SHARE, None, 0.5, 0.3),
     Row("start to the first write", "start", SECONDS, None, 0.4, 0.3),
 )
-# The README's table has these rates. Reads don't use the log, so they have no work on LevelDB.
-HEADLINES = (
-    ("puts of 256 bytes, with a full log", "put on segments", "put on leveldb"),
-    ("puts of 12 kB", "fill on segments", "fill on leveldb"),
-    ("linearizable gets of 256 bytes", "get", None),
-    ("random gets of 12 kB", "objects: get", None),
-    ("listed objects of 12 kB", "objects: list", None),
-)
 # The points of a curve are the work "NAME=X".
 CURVES = (
     ("keys", "keys; puts", (RATE, CPU, P_99)),
@@ -226,15 +218,6 @@ class Report:
             lines.append(f"Rows with fewer than {bench_spread.ROUNDS_MIN} rounds were not checked against {commit}.")
         return lines or [f"No row is worse than at {commit} by more than its spread."]
 
-    def headlines(self) -> dict | None:
-        """The README's table."""
-        def cell(work: str, etcd_work: str) -> str:
-            return self.text_with_spread(work, "raft", RATE) + self.ratio(self.rounds(work, "raft", RATE),
-                                                                          self.rounds(etcd_work, "etcd", RATE))
-        rows = [[title, self.text_with_spread(work, "etcd", RATE), cell(work, work), cell(on_leveldb, work)]
-                for title, work, on_leveldb in HEADLINES if self.runs(work, "etcd") and self.runs(work, "raft")]
-        return table("Headlines", ["work", "etcd", "Raft, log on segments", "Raft, log on LevelDB"], rows) or None
-
     def loops(self):
         """What a call costs the busiest event loop, and the rate at which that loop would fill a core."""
         systems = [s for s in self.systems if s not in ("etcd", self.base)]
@@ -292,7 +275,7 @@ class Report:
                                 for run in runs.values())] for layer, _ in shares.most_common()])
 
     def tables(self):
-        parts = (self.results(), self.notes(), self.loops(), self.headlines(), self.budget(), self.limits(),
+        parts = (self.results(), self.notes(), self.loops(), self.budget(), self.limits(),
                  *(self.curve(*curve) for curve in CURVES))
         links = LinksReport(self.all, self.judged).tables()
         return list(filter(None, (*parts, *(table(*rows) for rows in links))))
@@ -301,7 +284,7 @@ class Report:
         return "\n".join([self.about + "\n", *map(markdown, self.tables())])
 
     def summary(self):
-        """The part of the report that docs/guide/performance.md shows."""
+        """The part of the report that --into writes between the marks of the results."""
         return "\n".join([self.about + "\n", *map(markdown, filter(None, (self.results(), self.notes(), self.loops())))])
 
     def charts(self):

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+import bench_summary
 from bench_cluster import LONG, System
 from commands import intercept, relay
 from console import CLUSTER, blocks, console
@@ -165,8 +166,8 @@ def test_script_ends_with_the_cause_of_a_broken_measurement(tmp_path):
     assert status == 1 and error.endswith("  raft: AssertionError: synod-bench has ended with 9\n"), error
 
 
-def test_script_replaces_only_the_results_of_the_performance_page(tmp_path):
-    original = Path(ROOT, "docs/guide/performance.md").read_text()
+def test_script_replaces_only_the_results_of_a_page(tmp_path):
+    original = "Before.\n<!-- begin of the results -->\nbackup\n<!-- end of the results -->\nAfter.\n"
     runs = {"etcd": [{"ops_per_second": 100, "p99_us": 9000}],
             "raft": [{"ops_per_second": 400, "p99_us": 3000, "loop_cpu_us_per_op": 20, "loop_ops_per_second": 50000}]}
     runs = {system: 3 * rounds for system, rounds in runs.items()}
@@ -185,6 +186,42 @@ def test_script_replaces_only_the_results_of_the_performance_page(tmp_path):
     assert "| 100/s ±0% | 400/s ±0%, 4.00 x |" in tables and "| 20.0 µs ±0%, 50,000/s ±0% |" in tables
     assert "backup" not in tables
     assert written_into("Another page.\n") == (1, "Another page.\n")
+
+
+def test_script_writes_both_tables_of_the_manual_or_neither(tmp_path):
+    rates = {"etcd": 1000, "raft@abc": 7000, "raft": 4000, "multipaxos": 3000, "paxos": 2000}
+    figures = {"p50_us": 500, "p99_us": 9000, "server_cpu_us_per_op": 20, "seconds": 0.1}
+    runs = {work: {system: [{**figures, "ops_per_second": rate * x} for x in (0.9, 1, 1.1)]
+                   for system, rate in rates.items()} for work, _ in bench_summary.ROWS.values()}
+    runs["get"]["paxos"][0]["failed"] = 5
+    originals = [Path(ROOT, name).read_text() for name in ("README.md", "docs/guide/performance.md")]
+    results, pages = tmp_path / "bench.json", [tmp_path / "readme", tmp_path / "page"]
+
+    def written():
+        results.write_text(json.dumps({"about": "A run.", "systems": list(rates), "base": "raft@abc", "runs": runs}))
+        for path, text in zip(pages, originals):
+            path.write_text(text)
+        bench = script(tmp_path, f"--show {results} --into {pages[0]} --into {pages[1]}", stderr=subprocess.PIPE)
+        return bench.communicate(timeout=PATIENCE)[1], [path.read_text() for path in pages]
+
+    error, (readme, page) = written()
+    assert not error and "| etcd | Raft | Basic Paxos | Multi-Paxos |" in readme
+    assert "| 256-byte gets | 1,000 | 4,000 | 2,000 (5 calls failed) | 3,000 |" in readme
+    assert "| 12 kB puts, log on LevelDB |  | 4,000/s ±10% | 2,000/s ±10% | 3,000/s ±10% |" in page
+    for new, old in zip((readme, page), originals):
+        assert re.split(r"<!-- \w+ of the \w+ -->", new)[::2] == re.split(r"<!-- \w+ of the \w+ -->", old)[::2]
+    del runs["failover"]["paxos"]
+    error, texts = written()
+    assert 'lack "failover after `kill -9`" for paxos' in error and texts == originals, error
+
+
+@pytest.mark.long
+def test_summary_measures_every_row_of_the_manual(tmp_path):
+    bench = script(tmp_path, "summary --seconds 0.1 --systems paxos")
+    bench.communicate()
+    runs = json.loads((tmp_path / "bench.json").read_text())["runs"]
+    assert bench.returncode == 0
+    assert all(figure.key in runs[work]["paxos"][0] for work, figure in bench_summary.ROWS.values()), runs
 
 
 def test_script_publishes_only_what_the_rounds_support(tmp_path: Path) -> None:
@@ -239,6 +276,6 @@ def test_script_leaves_nothing_behind_when_it_is_ended():
         assert not list(Path(folder).glob("data-*"))
 
 
-def test_the_commands_of_the_benchmarks_page():
+def test_the_commands_of_the_performance_page():
     with console() as run:
-        run("".join([CLUSTER, *blocks("docs/guide/benchmarks.md")]))
+        run("".join([CLUSTER, *blocks("docs/guide/performance.md")]))
