@@ -79,6 +79,7 @@ FRESH_FLAG = $(if $(filter-out 0 1,$(call typed,FRESH)),$(error FRESH must be 1 
 
 # These names are common in the environment, so there they count only with a value that the target can use.
 ifeq ($(origin STORE),environment)
+cluster: STORE := $(filter leveldb segments,$(value STORE))
 compare: STORE := $(if $(filter-out 0,$(REAL)),$(filter leveldb segments memory,$(value STORE)))
 endif
 ifeq ($(origin BASE),environment)
@@ -94,6 +95,8 @@ cluster:
 	  $(if $(ENGINE),--$(if $(call typed,ENGINE),switch-)engine '$(ENGINE)') $(if $(BASE_PORT),--base-port '$(BASE_PORT)')
 
 cluster-down:
+	@[ -z "$(if $(call typed,DIR),,$$SYNOD_CLUSTER_DIR)" ] || [ "$$SYNOD_CLUSTER_DIR" -ef '$(DIR)' ] || \
+	  echo "note: SYNOD_CLUSTER_DIR names another cluster; stop that one with: $(BIN)/synod cluster down" >&2
 	@$(BIN)/synod cluster down --dir '$(DIR)'
 
 clean:

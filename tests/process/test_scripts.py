@@ -60,6 +60,8 @@ def test_exported_variables_count_only_where_they_fit():
 
     assert "--store" not in plan("compare", STORE="leveldb") + plan("compare REAL=1", STORE="/srv/shop")
     assert "--store 'leveldb'" in plan("compare REAL=1", STORE="leveldb")
+    assert "--store" not in plan("cluster", STORE="/srv/shop")
+    assert "--store 'segments'" in plan("cluster", STORE="segments")
     assert "--base" not in plan("bench", BASE="/opt/app")
     assert "--base" in plan("bench", BASE="HEAD")
     assert "--base 'typo'" in plan("bench BASE=typo", BASE="HEAD")

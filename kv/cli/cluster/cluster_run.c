@@ -185,7 +185,8 @@ static int run_begin(struct run *r)
     return CLI_OK;
 }
 
-#define OTHER_PORTS "choose other ports with --base-port PORT (for make: BASE_PORT=PORT)"
+#define OTHER_PORTS                                                                                \
+    "choose other ports in your --config file, or with --base-port PORT (for make: BASE_PORT=PORT)"
 
 /* Waits while the address is in use: briefly for a listener, and longer for a connection. */
 static int await_address(struct run *r, const struct node *n, const struct config_address *a)
