@@ -59,6 +59,8 @@ struct history_op {
     uint8_t kind;   /* enum history_kind */
     uint8_t result; /* enum history_result */
     bool ok;
+    uint8_t node;      /* that answered, or 0; not in JSON */
+    bool serializable; /* not in JSON */
     uint32_t key;  /* number of its name, see history_key; TXN: not looked at */
     uint32_t line; /* in the file it came from, 0: none */
     struct history_value value;

@@ -7,23 +7,33 @@
 #include "lab/check/ledger.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 
-enum { TEXT_SIZE = 512, SPANS_FIRST = 16 };
+enum { SPANS_FIRST = 16, SILENCES_MAX = 1 << 18 };
+
+static const struct witness nobody;
 
 struct span {
     int64_t from;
     uint8_t deeds; /* These deeds are still possible. */
     bool absent;   /* The key is absent after each of these revisions. */
     bool acknowledged;
-    bool shown; /* The store has shown the change. Until then, the record has only its `put`. */
+    bool implied; /* `changed_by` has named only the other put of the transaction. */
+    bool shown;   /* The store has shown the change. Until then, the record has only its `put`. */
     struct ledger_record record;
+    struct witness changed_by, shown_by, absent_by;
+};
+
+/* A witness has ruled out deeds. Joined spans have many witnesses, so these are kept apart. */
+struct silence {
+    struct witness by;
+    int64_t from, end;
+    uint32_t key;
+    uint8_t deeds;
 };
 
 struct key {
@@ -37,6 +47,8 @@ struct key {
 struct put {
     struct ledger_request request;
     bool sent, refused, repeated;
+    uint8_t lease_end; /* enum lease_end */
+    struct witness refused_by;
     int64_t revision; /* This is 0 until the put has a place in the history. */
 };
 
@@ -46,27 +58,24 @@ struct ledger {
     uint32_t keys_count;
     struct put *puts;
     uint64_t puts_count;
+    struct silence *silences; /* This is a ring of the newest ones. */
+    uint64_t silences_count;
+    uint32_t silences_capacity;
     bool failed;
     void *ctx;
-    void (*on_violation)(void *ctx, const char *property, const char *text);
+    void (*on_violation)(void *ctx, const struct violation *v);
 };
 
-__attribute__((format(printf, 3, 4))) static void fail(const char *property, struct ledger *l,
-                                                       const char *format, ...)
+static void fail(struct ledger *l, const struct violation *v)
 {
-    char text[TEXT_SIZE];
-    va_list args;
-    va_start(args, format);
-    (void) vsnprintf(text, sizeof text, format, args);
-    va_end(args);
     if (!l->failed) {
         l->failed = true;
-        l->on_violation(l->ctx, property, text);
+        l->on_violation(l->ctx, v);
     }
 }
 
 struct ledger *ledger_new(int64_t origin, void *ctx,
-                          void (*on_violation)(void *ctx, const char *property, const char *text))
+                          void (*on_violation)(void *ctx, const struct violation *v))
 {
     struct ledger *l = xmalloc(sizeof *l);
     *l = (struct ledger) {.origin = origin, .ctx = ctx, .on_violation = on_violation};
@@ -83,6 +92,7 @@ void ledger_free(struct ledger *l)
     }
     free(l->keys);
     free(l->puts);
+    free(l->silences);
     free(l);
 }
 
@@ -137,11 +147,11 @@ static size_t split(struct key *k, int64_t revision)
     return i + 1;
 }
 
-/* Joins the span to the one before it if they say the same. */
+/* Joins the span to the one before it if they say the same. An absence keeps its witness. */
 static void join(struct key *k, size_t i)
 {
     struct span *s = &k->spans[i];
-    if (i > 0 && !is_change(s) && s->deeds == s[-1].deeds && s->absent == s[-1].absent) {
+    if (i > 0 && !is_change(s) && s->deeds == s[-1].deeds && !s->absent && !s[-1].absent) {
         memmove(s, s + 1, (--k->count - i) * sizeof *s);
     }
 }
@@ -155,40 +165,197 @@ static struct span *isolate(struct ledger *l, struct ledger_cell at)
     return &k->spans[i];
 }
 
-static struct span *change(struct ledger *l, struct ledger_cell at, uint8_t deed,
-                           struct ledger_witness who)
+/* ---- Who has said what ---- */
+
+/* Returns the property that is broken if this witness contradicts an earlier one. */
+static const char *property_of(struct witness who)
 {
-    struct span *s = isolate(l, at);
-    if ((s->deeds & deed) == 0) {
-        fail(who.property, l,
-             "%s implies a %s of key %s at revision %" PRId64
-             ", which is missing from the history that others saw",
-             who.name, deed_name(deed), l->keys[at.key].name, at.revision);
+    bool watches = who.kind == WITNESS_LOG || who.kind >= WITNESS_WATCH;
+    return watches ? "K5" : who.kind == WITNESS_REVOKE ? "K6" : "K4";
+}
+
+/* The log speaks of all keys at once, so one silence stands for its whole revision. */
+static void keep_silence(struct ledger *l, const struct silence *s)
+{
+    if (s->by.kind == WITNESS_LOG && l->silences_count > 0 &&
+        l->silences[(l->silences_count - 1) % SILENCES_MAX].from == s->from) {
+        return;
     }
-    s->deeds = deed;
-    s->absent = s->absent || deed == DEED_DELETE;
+    if (l->silences_count < SILENCES_MAX) {
+        ARRAY_GROW(l->silences, (uint32_t) l->silences_count, l->silences_capacity);
+    }
+    l->silences[l->silences_count++ % SILENCES_MAX] = *s;
+}
+
+static struct silence find_silence(const struct ledger *l, struct ledger_cell at, uint8_t deed)
+{
+    for (uint64_t i = 0; i < u64_min(l->silences_count, SILENCES_MAX) && !l->failed; i++) {
+        const struct silence *s = &l->silences[i];
+        if ((s->key == at.key || s->by.kind == WITNESS_LOG) && (s->deeds & deed) != 0 &&
+            s->from <= at.revision && at.revision < s->end) {
+            return *s;
+        }
+    }
+    return (struct silence) {0};
+}
+
+static struct observation said_silence(const struct key *k, const struct silence *s,
+                                       const struct span *missed)
+{
+    const char *deed = deed_name(missed->deeds);
+    switch (s->by.kind) {
+    case WITNESS_NONE:
+        return observed(nobody,
+                        "Much earlier, the store had shown no %s of key %s at that revision", deed,
+                        k->name);
+    case WITNESS_LOG:
+        return observed(s->by, "revision %" PRId64 " has no %s of key %s", missed->from, deed,
+                        k->name);
+    case WITNESS_WAITING:
+        return observed(s->by, "the %s of key %s has not arrived", deed, k->name);
+    case WITNESS_WATCH:
+    case WITNESS_PROGRESS:
+        return observed(s->by, "it goes past revision %" PRId64 " without the %s of key %s",
+                        missed->from, deed, k->name);
+    default:
+        return observed(s->by,
+                        "at revision %" PRId64 ", key %s still has its value of revision %" PRId64,
+                        s->end - 1, k->name, s->from - 1);
+    }
+}
+
+static struct observation said_change(const struct ledger *l, const struct key *k,
+                                      const struct span *s)
+{
+    if (s->deeds == DEED_DELETE) {
+        return observed(s->changed_by, "revision %" PRId64 " deletes key %s", s->from, k->name);
+    }
+    if (s->record.put == 0) {
+        return observed(s->changed_by, "revision %" PRId64 " puts key %s", s->from, k->name);
+    }
+    uint64_t partner = s->record.put < l->puts_count ? l->puts[s->record.put].request.partner : 0;
+    if (s->implied) {
+        return observed(s->changed_by,
+                        "revision %" PRId64
+                        " puts key %s, in a transaction that must also put value %" PRIu64
+                        " into key %s",
+                        s->from, l->keys[l->puts[partner].request.key].name, s->record.put,
+                        k->name);
+    }
+    return observed(s->changed_by, "revision %" PRId64 " puts value %" PRIu64 " into key %s%s%s",
+                    s->from, s->record.put, k->name,
+                    partner == 0 ? "" : ", in one transaction with key ",
+                    partner == 0 ? "" : l->keys[l->puts[partner].request.key].name);
+}
+
+static struct observation said_absent(const struct key *k, const struct span *s)
+{
+    return s->absent_by.kind == WITNESS_NONE
+               ? observed(nobody, "Key %s did not exist at the start", k->name)
+               : observed(s->absent_by, "key %s does not exist at revision %" PRId64, k->name,
+                          s->from);
+}
+
+static struct observation said_state(const struct ledger *l, const struct key *k,
+                                     const struct span *s)
+{
+    return is_change(s) ? said_change(l, k, s) : said_absent(k, s);
+}
+
+static struct observation said_record(const struct key *k, const struct ledger_record *r,
+                                      struct witness who)
+{
+    return observed(who,
+                    "key %s has value %" PRIu64 " (checksum %04x), version %" PRId64
+                    ", mod revision %" PRId64 ", create revision %" PRId64 " and lease %" PRId64,
+                    k->name, r->put, (uint16_t) r->value_hash, r->version, r->mod, r->create,
+                    r->lease);
+}
+
+static struct observation said_condition(const struct ledger *l, uint64_t put)
+{
+    uint64_t expected = l->puts[put].request.expected;
+    return expected == 0 ? observed(nobody, "The comparison asked for an absent key")
+                         : observed(nobody, "The comparison asked for value %" PRIu64, expected);
+}
+
+static const char *meaning_of_miss(struct witness silent, const struct span *missed)
+{
+    const struct witness other = missed->changed_by;
+    if (missed->implied && silent.kind == WITNESS_WATCH && other.kind == WITNESS_WATCH &&
+        silent.stream == other.stream && silent.watcher == other.watcher) {
+        return "A transaction is not atomic: a watch got one half, but missed a "
+               "change of the other key";
+    }
+    switch (silent.kind) {
+    case WITNESS_NONE:
+    case WITNESS_LOG:
+        return "A node reported a change that is not in the store's history";
+    case WITNESS_WATCH:
+        return missed->shown || other.kind >= WITNESS_WATCH
+                   ? "A watch missed a change"
+                   : "A watch missed a change, or that write was lost";
+    case WITNESS_PROGRESS:
+        return "A watch reported progress although it had missed a change";
+    case WITNESS_WAITING:
+        return "A watch has stalled, and missed a change";
+    case WITNESS_PREVIOUS:
+        return "An event has a previous value that missed a change";
+    default:
+        return "A read missed a change that its revision includes, so it was stale "
+               "or that write was lost";
+    }
+}
+
+/* ---- Changes ---- */
+
+/* `said` has the revision, the deed, the put and the witness of a change. */
+static struct span *change(struct ledger *l, uint32_t key, const struct span *said)
+{
+    const struct key *k = &l->keys[key];
+    const struct ledger_cell at = {said->from, key};
+    const struct witness who = said->changed_by;
+    struct span *s = isolate(l, at);
+    bool other_put = s->record.put != 0 && s->record.put != said->record.put;
+    if (is_change(s) && (s->deeds != said->deeds || other_put)) {
+        fail(l, VIOLATION(property_of(who), violation_of_revision(s->changed_by, who),
+                          said_change(l, k, s), said_change(l, k, said)));
+    } else if ((s->deeds & said->deeds) == 0) {
+        const struct silence silence = find_silence(l, at, said->deeds);
+        fail(l, VIOLATION(property_of(who), meaning_of_miss(silence.by, said),
+                          said_silence(k, &silence, said), said_change(l, k, said)));
+    }
+    if (!is_change(s)) {
+        s->changed_by = who;
+        s->implied = said->implied;
+    }
+    s->deeds = said->deeds;
+    s->absent = s->absent || said->deeds == DEED_DELETE;
     return s;
 }
 
+static struct span *place_delete(struct ledger *l, struct ledger_cell at, struct witness who)
+{
+    return change(l, at.key, &(struct span) {at.revision, DEED_DELETE, .changed_by = who});
+}
+
 static struct span *place_one(struct ledger *l, struct ledger_cell at, uint64_t put,
-                              struct ledger_witness who)
+                              struct witness who, bool implied)
 {
     const struct key *k = &l->keys[at.key];
-    struct span *s = change(l, at, DEED_PUT, who);
-    if (k->kind == LEDGER_UNTRACKED) {
+    const struct span said = {at.revision, DEED_PUT, .implied = implied, .record.put = put,
+                              .changed_by = who};
+    struct span *s = change(l, at.key, &said);
+    if (k->kind == LEDGER_UNTRACKED || (s->record.put != 0 && s->record.put != put)) {
         return s;
     }
     struct put *p = put < l->puts_count ? &l->puts[put] : NULL;
-    if (s->record.put != 0 && s->record.put != put) {
-        fail(who.property, l,
-             "%s gives key %s value %" PRIu64 " at revision %" PRId64 ", where others saw %" PRIu64,
-             who.name, k->name, put, at.revision, s->record.put);
-    } else if (p == NULL || !p->sent || p->request.key != at.key) {
-        fail("P2", l, "%s gives key %s a value at revision %" PRId64 " that nobody wrote there",
-             who.name, k->name, at.revision);
+    if (p == NULL || !p->sent || p->request.key != at.key) {
+        fail(l, VIOLATION("P2", VIOLATION_INVENTED, said_change(l, k, &said),
+                          observed(nobody, "No client sent that value for that key")));
     } else if (p->revision != 0 && p->revision != at.revision && !p->repeated) {
-        fail("K2", l, "one put of key %s was applied twice, at revisions %" PRId64 " and %" PRId64,
-             k->name, p->revision, at.revision);
+        fail(l, VIOLATION("K2", VIOLATION_TWICE, said_change(l, k, &k->spans[find(k, p->revision)]),
+                          said_change(l, k, &said)));
     } else {
         p->revision = at.revision;
         s->record.put = put;
@@ -197,15 +364,14 @@ static struct span *place_one(struct ledger *l, struct ledger_cell at, uint64_t 
 }
 
 /* A transaction is atomic, so one of its puts proves the other, even without an answer. */
-static struct span *place(struct ledger *l, struct ledger_cell at, uint64_t put,
-                          struct ledger_witness who)
+static struct span *place(struct ledger *l, struct ledger_cell at, uint64_t put, struct witness who)
 {
-    struct span *s = place_one(l, at, put, who);
+    struct span *s = place_one(l, at, put, who, false);
     uint64_t partner = s->record.put == 0 ? 0 : l->puts[s->record.put].request.partner;
     if (partner != 0) {
         ASSERT(l->puts[partner].request.key != at.key);
         at.key = l->puts[partner].request.key;
-        (void) place_one(l, at, partner, who);
+        (void) place_one(l, at, partner, who, true);
     }
     return s;
 }
@@ -235,10 +401,11 @@ void ledger_repeat_put(struct ledger *l, uint64_t put)
     l->puts[put].repeated = true;
 }
 
-void ledger_refuse_put(struct ledger *l, uint64_t put)
+void ledger_refuse_put(struct ledger *l, uint64_t put, struct witness who)
 {
     ASSERT(put < l->puts_count);
     l->puts[put].refused = true;
+    l->puts[put].refused_by = who;
 }
 
 void ledger_refuse_delete(struct ledger *l, uint32_t key)
@@ -247,22 +414,30 @@ void ledger_refuse_delete(struct ledger *l, uint32_t key)
     l->keys[key].deletes--;
 }
 
+void ledger_lease_ends(enum lease_end end, struct ledger *l, uint64_t put)
+{
+    ASSERT(put < l->puts_count);
+    l->puts[put].lease_end = (uint8_t) end;
+}
+
 void ledger_compare_failed(struct ledger *l, uint64_t put, const struct ledger_record *found,
-                           struct ledger_witness who)
+                           struct witness who)
 {
     const struct ledger_request *request = &l->puts[put].request;
     /* A comparison of revisions tells the two effects of a repeated put apart. */
     bool repeated = request->expected < l->puts_count && l->puts[request->expected].repeated;
     if (request->expected == (found == NULL ? 0 : found->put) && !repeated) {
-        fail(who.property, l, "%s fails a comparison of key %s, but shows the expected value",
-             who.name, l->keys[request->key].name);
+        fail(l,
+             VIOLATION(property_of(who), "A comparison failed although it was true",
+                       said_condition(l, put),
+                       observed(who, "the comparison is false, but key %s shows the expected value",
+                                l->keys[request->key].name)));
     }
 }
 
-void ledger_acknowledge(struct ledger *l, struct ledger_cell at, uint64_t put,
-                        struct ledger_witness who)
+void ledger_acknowledge(struct ledger *l, struct ledger_cell at, uint64_t put, struct witness who)
 {
-    struct span *s = put == 0 ? change(l, at, DEED_DELETE, who) : place(l, at, put, who);
+    struct span *s = put == 0 ? place_delete(l, at, who) : place(l, at, put, who);
     s->acknowledged = true;
 }
 
@@ -278,51 +453,60 @@ static const char *difference(const struct ledger_record *a, const struct ledger
 }
 
 bool ledger_show(struct ledger *l, struct ledger_cell at, const struct ledger_record *record,
-                 struct ledger_witness who)
+                 struct witness who)
 {
-    const char *name = l->keys[at.key].name;
+    const struct key *k = &l->keys[at.key];
     if (record == NULL) {
-        isolate(l, at)->absent = true;
+        struct span *s = isolate(l, at);
+        s->absent_by = s->absent ? s->absent_by : who;
+        s->absent = true;
         return false;
     }
     if (record->mod < 1 || record->mod > at.revision) {
-        fail(who.property, l, "%s gives key %s the mod revision %" PRId64 " at revision %" PRId64,
-             who.name, name, record->mod, at.revision);
+        fail(l, VIOLATION(property_of(who), "A key has an impossible mod revision",
+                          said_record(k, record, who),
+                          observed(nobody, "That response shows the store as of revision %" PRId64,
+                                   at.revision)));
         return false;
     }
     struct span *s = place(l, (struct ledger_cell) {record->mod, at.key}, record->put, who);
     bool is_new = !s->shown;
     const char *field = is_new ? NULL : difference(&s->record, record);
     if (field != NULL) {
-        fail(who.property, l, "%s gives key %s another %s at revision %" PRId64 " than others saw",
-             who.name, name, field, record->mod);
+        const struct observation what = observed(nobody, "%s, and the key has another %s",
+                                                 violation_of_revision(s->shown_by, who), field);
+        fail(l, VIOLATION(property_of(who), what.text, said_record(k, &s->record, s->shown_by),
+                          said_record(k, record, who)));
     }
     uint64_t put = s->record.put; /* Only a number that place_one has accepted is kept. */
     s->record = *record;
     s->record.put = put;
     s->shown = true;
+    s->shown_by = is_new ? who : s->shown_by;
     ledger_exclude(l, DEED_PUT | DEED_DELETE, (struct ledger_cell) {record->mod + 1, at.key},
                    at.revision + 1, who);
     return is_new;
 }
 
-void ledger_show_delete(struct ledger *l, struct ledger_cell at, struct ledger_witness who)
+void ledger_show_delete(struct ledger *l, struct ledger_cell at, struct witness who)
 {
-    change(l, at, DEED_DELETE, who)->shown = true;
+    place_delete(l, at, who)->shown = true;
 }
 
 void ledger_exclude(struct ledger *l, uint8_t deeds, struct ledger_cell from, int64_t end,
-                    struct ledger_witness who)
+                    struct witness who)
 {
     struct key *k = &l->keys[from.key];
+    const struct silence silence = {who, from.revision, end, from.key, deeds};
     for (int64_t revision = from.revision; revision < end;) {
         size_t i = find(k, revision);
         const struct span *s = &k->spans[i];
         int64_t next = i + 1 < k->count && s[1].from < end ? s[1].from : end;
         if ((s->deeds & ~deeds) == 0) {
-            fail(who.property, l, "%s misses the %s%s of key %s at revision %" PRId64, who.name,
-                 s->acknowledged ? "acknowledged " : "", deed_name(s->deeds), k->name, revision);
+            fail(l, VIOLATION(property_of(who), meaning_of_miss(who, s), said_change(l, k, s),
+                              said_silence(k, &silence, s)));
         } else if ((s->deeds & deeds) != 0) {
+            keep_silence(l, &silence);
             i = split(k, revision);
             (void) split(k, next);
             k->spans[i].deeds &= (uint8_t) ~deeds;
@@ -362,13 +546,19 @@ static void audit_put(struct ledger *l, const struct key *k, const struct span *
     const struct put *p = &l->puts[s->record.put];
     const struct span *before = state_at(k, s->from - 1);
     if (p->refused && !p->repeated) {
-        fail("K3", l, "a refused put of key %s was applied at revision %" PRId64, k->name, s->from);
+        fail(l, VIOLATION("K3", VIOLATION_REFUSED,
+                          observed(p->refused_by,
+                                   "it is refused, so key %s does not get value %" PRIu64, k->name,
+                                   s->record.put),
+                          said_change(l, k, s)));
     }
     /* A repeated put may be an earlier attempt, which had another condition. */
     if (before != NULL && p->request.conditional && !p->repeated &&
         p->request.expected != before->record.put) {
-        fail("K1", l, "key %s was put at revision %" PRId64 " although the comparison was false",
-             k->name, s->from);
+        const struct observation what =
+            observed(nobody, "A transaction wrote although its comparison was false. %s",
+                     said_condition(l, s->record.put).text);
+        fail(l, VIOLATION("K1", what.text, said_state(l, k, before), said_change(l, k, s)));
     }
     struct ledger_record due = s->record;
     due.lease = p->request.lease;
@@ -378,14 +568,26 @@ static void audit_put(struct ledger *l, const struct key *k, const struct span *
     }
     const char *field = s->shown ? difference(&due, &s->record) : NULL;
     if (field != NULL) {
-        fail("K4", l, "key %s has a wrong %s at revision %" PRId64, k->name, field, s->from);
+        const struct observation what = observed(nobody, "A put gave its key a wrong %s", field);
+        const struct observation basis =
+            before == NULL || due.lease != s->record.lease
+                ? observed(nobody, "The request had lease %" PRId64, due.lease)
+            : before->absent ? said_state(l, k, before)
+                             : said_record(k, &before->record, before->shown_by);
+        fail(l, VIOLATION("K4", what.text, basis, said_record(k, &s->record, s->shown_by)));
     }
+}
+
+static uint64_t put_at(const struct key *k, int64_t revision)
+{
+    const struct span *s = state_at(k, revision);
+    return s == NULL ? 0 : s->record.put;
 }
 
 static int64_t lease_at(const struct ledger *l, const struct key *k, int64_t revision)
 {
-    const struct span *s = k->kind == LEDGER_LEASED ? state_at(k, revision) : NULL;
-    return s == NULL || s->record.put == 0 ? 0 : l->puts[s->record.put].request.lease;
+    uint64_t put = k->kind == LEDGER_LEASED ? put_at(k, revision) : 0;
+    return put == 0 ? 0 : l->puts[put].request.lease;
 }
 
 /* Checks the delete of a leased key. Returns whether it is the second one of its lease. */
@@ -400,8 +602,14 @@ static bool audit_lease_end(struct ledger *l, const struct key *k, int64_t revis
         uint8_t deeds = other->spans[find(other, revision)].deeds;
         earlier += other < k && deeds == DEED_DELETE;
         if ((deeds & DEED_DELETE) == 0) {
-            fail("K6", l, "revision %" PRId64 " deletes key %s, but not key %s of the same lease",
-                 revision, k->name, other->name);
+            const struct span *s = &k->spans[find(k, revision)];
+            const struct ledger_cell at = {revision, (uint32_t) (other - l->keys)};
+            const struct silence silence = find_silence(l, at, DEED_DELETE);
+            fail(l, VIOLATION("K6", "Two keys of the same lease were not deleted together",
+                              said_change(l, k, s),
+                              deeds == DEED_PUT
+                                  ? said_change(l, other, &other->spans[find(other, revision)])
+                                  : said_silence(other, &silence, s)));
         }
     }
     return earlier == 1;
@@ -411,12 +619,12 @@ static void audit_absence(struct ledger *l, const struct key *k, const struct sp
 {
     const struct span *before = s->deeds == DEED_PUT ? s : state_at(k, s->from - 1);
     if (before != NULL && before->deeds == DEED_PUT && (s->deeds & DEED_DELETE) == 0) {
-        fail("K4", l,
-             "an answer says that key %s is gone at revision %" PRId64
-             ", but nothing deleted the put of revision %" PRId64,
-             k->name, s->from, before->from);
+        fail(l,
+             VIOLATION("K4", "An answer says that a key is gone, although no revision deleted it",
+                       said_change(l, k, before), said_absent(k, s)));
     } else if (before != NULL && before->absent && s->deeds == DEED_DELETE) {
-        fail("K4", l, "revision %" PRId64 " deletes key %s, which was absent", s->from, k->name);
+        fail(l, VIOLATION("K4", "A key was deleted although it was absent",
+                          said_state(l, k, before), said_change(l, k, s)));
     }
 }
 
@@ -433,7 +641,7 @@ static bool is_confirmed(const struct ledger *l, const struct span *s)
 static void audit_key(struct ledger *l, const struct key *k, struct ledger_totals *totals)
 {
     uint64_t deletes = 0;
-    int64_t unacknowledged = 0;
+    const struct span *suspect = NULL;
     for (const struct span *s = k->spans + 1; s < k->spans + k->count && !l->failed; s++) {
         if (s->absent) {
             audit_absence(l, k, s);
@@ -441,16 +649,23 @@ static void audit_key(struct ledger *l, const struct key *k, struct ledger_total
         if (s->deeds == DEED_PUT) {
             audit_put(l, k, s);
         } else if (s->deeds == DEED_DELETE && k->kind == LEDGER_LEASED) {
-            totals->leases += audit_lease_end(l, k, s->from);
+            if (audit_lease_end(l, k, s->from)) {
+                totals->leases++;
+                totals->ends[l->puts[put_at(k, s->from - 1)].lease_end]++;
+            }
         } else if (s->deeds == DEED_DELETE) {
             deletes++;
-            unacknowledged = s->acknowledged ? unacknowledged : s->from;
+            suspect = s->acknowledged && suspect != NULL ? suspect : s;
         }
         totals->unconfirmed += k->kind == LEDGER_PLAIN && s->acknowledged && !is_confirmed(l, s);
     }
-    if (deletes > k->deletes) {
-        fail("K2", l, "key %s was deleted more often than requested, as at revision %" PRId64,
-             k->name, unacknowledged);
+    if (suspect != NULL && deletes > k->deletes) {
+        fail(l, VIOLATION("K2", "A key was deleted more often than requested",
+                          said_change(l, k, suspect),
+                          observed(nobody,
+                                   "The key has %" PRIu64 " deletes, but only %" PRIu64
+                                   " requests can have had an effect",
+                                   deletes, k->deletes)));
     }
 }
 

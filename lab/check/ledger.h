@@ -15,6 +15,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "lab/check/violation.h"
+
 #define LEDGER_REVISION_MAX (INT64_MAX - 2)
 
 /* What a revision does to a key. Several bits mean one of them. */
@@ -29,11 +31,6 @@ enum ledger_key_kind {
 struct ledger_cell {
     int64_t revision;
     uint32_t key;
-};
-
-struct ledger_witness {
-    const char *name;
-    const char *property; /* This property is broken if the witness contradicts another. */
 };
 
 /* A put that a client has sent. */
@@ -52,16 +49,20 @@ struct ledger_record {
     int64_t mod, create, version, lease;
 };
 
+/* A lease can only expire until somebody asks to revoke it. */
+enum lease_end { LEASE_END_EXPIRY, LEASE_END_UNKNOWN, LEASE_END_REVOKE, LEASE_ENDS };
+
 struct ledger_totals {
-    uint64_t unconfirmed; /* Acknowledged writes of plain keys that the store never showed. */
-    uint64_t leases;      /* Leases that were seen to take several keys with them. */
+    uint64_t unconfirmed;      /* Acknowledged writes of plain keys that the store never showed. */
+    uint64_t leases;           /* Leases that were seen to take several keys with them. */
+    uint64_t ends[LEASE_ENDS]; /* The same leases, by what has ended them. */
 };
 
 struct ledger;
 
 /* All keys are absent up to the revision `origin`. Only the first violation is reported. */
 struct ledger *ledger_new(int64_t origin, void *ctx,
-                          void (*on_violation)(void *ctx, const char *property, const char *text));
+                          void (*on_violation)(void *ctx, const struct violation *v));
 void ledger_free(struct ledger *l); /* `l` may be NULL. */
 
 /* Adds a key, and borrows its name. Keys are numbered from 0. */
@@ -77,28 +78,30 @@ void ledger_send_delete(struct ledger *l, uint32_t key);
 void ledger_repeat_put(struct ledger *l, uint64_t put);
 
 /* The request has certainly changed nothing. */
-void ledger_refuse_put(struct ledger *l, uint64_t put);
+void ledger_refuse_put(struct ledger *l, uint64_t put, struct witness who);
 void ledger_refuse_delete(struct ledger *l, uint32_t key);
+
+/* Says what ends the lease to which this put has attached the second key. */
+void ledger_lease_ends(enum lease_end end, struct ledger *l, uint64_t put);
 
 /* The put's comparison has failed, and the answer shows `found`, which is NULL for no key. */
 void ledger_compare_failed(struct ledger *l, uint64_t put, const struct ledger_record *found,
-                           struct ledger_witness who);
+                           struct witness who);
 
 /* The store has acknowledged a put and its partner, or a delete if `put` is 0. */
-void ledger_acknowledge(struct ledger *l, struct ledger_cell at, uint64_t put,
-                        struct ledger_witness who);
+void ledger_acknowledge(struct ledger *l, struct ledger_cell at, uint64_t put, struct witness who);
 
 /* ---- What the store shows ---- */
 
 /* The key holds `record` after this revision, or is absent if that is NULL. Returns whether the
  * record is new to the ledger. */
 bool ledger_show(struct ledger *l, struct ledger_cell at, const struct ledger_record *record,
-                 struct ledger_witness who);
-void ledger_show_delete(struct ledger *l, struct ledger_cell at, struct ledger_witness who);
+                 struct witness who);
+void ledger_show_delete(struct ledger *l, struct ledger_cell at, struct witness who);
 
 /* None of `deeds` has happened to the key from `from` up to the revision before `end`. */
 void ledger_exclude(struct ledger *l, uint8_t deeds, struct ledger_cell from, int64_t end,
-                    struct ledger_witness who);
+                    struct witness who);
 
 /* ---- Conclusions ---- */
 

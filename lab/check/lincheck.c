@@ -260,10 +260,11 @@ enum lincheck_verdict lincheck_run(const struct history *h, const struct linchec
         free(c.parts);
         free(c.order.at);
     }
-    *ret_report = (struct lincheck_report){.operations = history_count(h),
-                                           .partitions = c.parts_count,
-                                           .steps = c.budget.steps,
-                                           .op = c.wrong};
+    *ret_report = (struct lincheck_report) {.operations = history_count(h),
+                                            .partitions = c.parts_count,
+                                            .steps = c.budget.steps,
+                                            .op = c.wrong,
+                                            .exact = c.exact};
     copy_text(ret_report->text, sizeof ret_report->text, &text);
     buf_release(&text);
     return verdict;

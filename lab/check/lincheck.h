@@ -10,6 +10,7 @@
 #define SYNOD_LAB_CHECK_LINCHECK_H
 
 #include "lab/check/history.h"
+#include "lab/check/violation.h"
 
 enum lincheck_verdict {
     LINCHECK_OK = 0,
@@ -30,6 +31,7 @@ struct lincheck_report {
     uint64_t partitions;
     uint64_t steps;
     uint32_t op; /* WRONG: the first return that no order explains, of all keys; else UINT32_MAX */
+    bool exact;  /* WRONG: it is that return, and not one after it */
     char text[768]; /* one line: verdict, key, that operation, the longest order found before it */
 };
 
@@ -44,5 +46,9 @@ struct lincheck_report {
  */
 enum lincheck_verdict lincheck_run(const struct history *h, const struct lincheck_options *options,
                                    struct lincheck_report *ret_report);
+
+/* Explains the verdict WRONG for the history of a run, whose operations are in the order of their
+ * calls. */
+struct violation lincheck_violation(const struct history *h, const struct lincheck_report *report);
 
 #endif

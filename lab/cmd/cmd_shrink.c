@@ -42,7 +42,7 @@ struct judge {
 
 /* ---- Judging ---- */
 
-/* Equal but for numbers: nodes, indexes and times differ in a smaller run. */
+/* Equal but for numbers and the last fault, which differ in a smaller run. */
 static bool same_words(const char *a, const char *b)
 {
     while (*a != '\0' || *b != '\0') {
@@ -51,6 +51,9 @@ static bool same_words(const char *a, const char *b)
         }
         while (isdigit((unsigned char) *b)) {
             b++;
+        }
+        if (a == strstr(a, RUN_FAULT_TEXT) && b == strstr(b, RUN_FAULT_TEXT)) {
+            return true;
         }
         if (*a != *b) {
             return false;

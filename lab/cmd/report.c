@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "base/text/json.h"
+#include "lab/check/violation.h"
 #include "lab/cmd/cmd.h"
 
 enum { NAME_WIDTH = 46, VALUE_WIDTH = 13, JSON_MAX = 16 * 1024 * 1024 };
@@ -146,10 +147,11 @@ static void print_reds(const struct sweep *s, FILE *out)
         const struct cmd_target target = {.engine = sweep_engine(s, r->job),
                                           .seed = sweep_seed(s, r->job),
                                           .swarm = s->options->swarm};
-        (void) fprintf(out, "  %s:%" PRIu64 "  %s  at %.6f s: %s\n      ",
-                       engine_name(target.engine), target.seed,
-                       r->property[0] == '\0' ? "-" : r->property, (double) r->at_us / 1e6,
-                       r->text);
+        (void) fprintf(out, "  %s:%" PRIu64 "  %s  at %.6f s: ", engine_name(target.engine),
+                       target.seed, r->property[0] == '\0' ? "-" : r->property,
+                       (double) r->at_us / 1e6);
+        violation_print(r->text, 6, out);
+        (void) fputs("      ", out);
         cmd_target_print(&target, "run", out);
         (void) fputc('\n', out);
     }

@@ -141,6 +141,9 @@ static void describe(const struct screening *s, struct buf *note)
         if (t->result.red && violation_us(t) == UINT64_MAX) {
             ERR_IGNORE(buf_printf(note, "The run of %s crashes after the end of the replay. ",
                                   t->name));
+        } else if (t->result.only_missed) {
+            ERR_IGNORE(buf_printf(note, "An expectation is missed at %.6f s%s%s. ",
+                                  seconds(violation_us(t)), s->count == 1 ? "" : " by ", engine));
         } else if (t->result.red) {
             ERR_IGNORE(buf_printf(note, "%s is violated at %.6f s%s%s. ", property_of(t),
                                   seconds(violation_us(t)), s->count == 1 ? "" : " by ", engine));
@@ -204,6 +207,7 @@ static void write_json(const struct screening *s, struct bytes note, struct json
             json_begin_object(j, "violation");
             json_u64(j, "time", violation_us(t));
             json_text(j, "property", bytes_str(property_of(t)));
+            json_bool(j, "missed", t->result.only_missed);
             json_text(j, "text", bytes_str(t->result.text));
             json_end_object(j);
         }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "lab/check/violation.h"
 #include "lab/cmd/cmd.h"
 #include "lab/cmd/report.h"
 #include "lab/run/measure.h"
@@ -133,10 +134,10 @@ static void print_command(const struct story *story, const char *label, const ch
 
 static void print_red(const struct story *story, const struct run_result *r, FILE *out)
 {
-    (void) fprintf(out,
-                   "  property   %s in docs/internals/properties.md\n  what       %s\n"
-                   "  when       %.6f s of %s time\n",
-                   r->property[0] == '\0' ? "none" : r->property, r->text, (double) r->at_us / 1e6,
+    (void) fprintf(out, "  property   %s in docs/internals/properties.md\n",
+                   r->property[0] == '\0' ? "none" : r->property);
+    violation_print(r->text, fprintf(out, "  what       "), out);
+    (void) fprintf(out, "  when       %.6f s of %s time\n", (double) run_shown_us(r) / 1e6,
                    story->real ? "real" : "virtual");
     if (!r->only_missed && r->missed[0] != '\0') {
         (void) fprintf(out, "  missed     %s\n", r->missed);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "lab/check/violation.h"
 #include "lab/compare/answer.h"
 
 enum { TEXT_MAX = 1 << 16 };
@@ -224,13 +225,14 @@ static void print_reds(const struct comparison *c, FILE *out)
             continue;
         }
         char *command = compare_trial_command(c->options, cell->script, cell->engine, m->seed);
-        (void) fprintf(out, "\n%s on %s: %s %s\n  %s\n", cell->script->name,
-                       engine_name(cell->engine), m->is_void ? "VOID" : m->property,
-                       !m->done                ? "the run crashed or timed out"
-                       : !m->red && m->undecided ? RUN_UNDECIDED_TEXT
-                       : !m->red && !m->is_void ? "expected red, came out green"
-                                                : m->text,
-                       command);
+        (void) fprintf(out, "\n%s on %s: %s ", cell->script->name, engine_name(cell->engine),
+                       m->is_void ? "VOID" : m->property);
+        violation_print(!m->done                  ? "the run crashed or timed out"
+                        : !m->red && m->undecided ? RUN_UNDECIDED_TEXT
+                        : !m->red && !m->is_void  ? "expected red, came out green"
+                                                  : m->text,
+                        2, out);
+        (void) fprintf(out, "  %s\n", command);
         free(command);
     }
 }

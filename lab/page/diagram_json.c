@@ -144,7 +144,7 @@ static void put_violation(struct json *j, const struct run_result *r)
                     r->property[0] == '\0' ? "a rule" : r->property);
     json_begin_object(j, "violation");
     json_u64(j, "at", r->at_us);
-    json_text(j, "label", bytes_str(label));
+    json_text(j, "label", bytes_str(r->only_missed ? "expectation missed here" : label));
     json_end_object(j);
 }
 

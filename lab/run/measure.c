@@ -402,7 +402,8 @@ void measure_record(const struct record *r, struct measured *m)
     (void) snprintf(m->property, sizeof m->property, "%s", r->result.property);
     (void) snprintf(m->text, sizeof m->text, "%s", m->is_void ? r->result.unmet : r->result.text);
     if (run_is_violated(&r->result) && r->result.missed[0] != '\0') {
-        (void) snprintf(m->text, sizeof m->text, "%.450s; also missed %.300s", r->result.text,
+        size_t used = strlen(m->text);
+        (void) snprintf(m->text + used, sizeof m->text - used, " The run also missed %s",
                         r->result.missed);
     }
     m->bucket_us = bucket_us_of(r->scenario->length_us);

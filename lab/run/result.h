@@ -112,7 +112,7 @@ struct run_result {
     char unmet[640];  /* the first `require` line that the run has missed, and why; "": none */
     char skipped[96]; /* the first step that acted less often than the script says; "": none */
     uint64_t at_us;   /* of the violation */
-    uint64_t seen_us; /* if it is found at the end: when a client got the wrong answer; else 0 */
+    uint64_t seen_us; /* when a client got the wrong answer, which may be earlier; else 0 */
     uint8_t engine;   /* enum engine_id, of the last configuration */
     uint64_t trace_hash;
     uint64_t virtual_us; /* how long it took; real time on processes */
@@ -151,6 +151,9 @@ static inline bool run_is_undecided(const struct run_result *result)
 {
     return !result->red && result->counts[COUNT_UNDECIDED] > 0;
 }
+
+/* This begins the last sentence of a violation's text. */
+#define RUN_FAULT_TEXT ". Last fault: "
 
 #define RUN_UNDECIDED_TEXT                                                                         \
     "the linearizability checker gave up; use more keys, fewer clients or a shorter run"

@@ -182,6 +182,7 @@ void run_free(struct run *r)
     r->result->virtual_us = run_now(r);
     r->result->engine = engine_number(run_engine(r));
     free(r->configurations);
+    free(r->faults.at);
     ledger_free(r->ledger->checker);
     rights_release(&r->ledger->rights);
     run_workloads_release(r);

@@ -91,10 +91,8 @@ static void check_history(struct run *r)
     struct lincheck_report report;
     enum lincheck_verdict verdict = lincheck_run(r->history, &options, &report);
     if (verdict == LINCHECK_WRONG) {
-        if (!r->result->red) {
-            r->result->seen_us = history_get(r->history, report.op)->return_ns / 1000;
-        }
-        run_fail(r, "K1", "%s", report.text);
+        const struct violation v = lincheck_violation(r->history, &report);
+        run_violate(r, &v);
     } else if (verdict == LINCHECK_INVALID) {
         run_fail(r, "", "the history is malformed: %s", report.text);
     } else if (verdict == LINCHECK_GAVE_UP) {
@@ -112,8 +110,13 @@ static void fail_if_missed(struct run *r)
     if (!result->red && result->missed[0] != '\0') {
         result->red = true;
         result->only_missed = true;
+        size_t used =
+            (size_t) snprintf(result->text, sizeof result->text, "missed %s", result->missed);
+        if (run_is_void(result)) {
+            (void) snprintf(result->text + used, sizeof result->text - used,
+                            ". A requirement was not met either: %s", result->unmet);
+        }
         result->unmet[0] = '\0';
-        (void) snprintf(result->text, sizeof result->text, "missed %s", result->missed);
     }
 }
 

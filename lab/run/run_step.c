@@ -5,6 +5,7 @@
  */
 #include "lab/run/run_internal.h"
 #include "lab/scenario/roles.h"
+#include "lab/scenario/scenario_step.h"
 
 enum need { ANY_NODE, NODE_UP, NODE_DOWN };
 
@@ -169,12 +170,18 @@ static bool stop_node(struct run *r, const struct scenario_step *step, uint32_t 
     return true;
 }
 
+/* See scenario_undo. */
+static bool ends_fault(const struct scenario_step *step)
+{
+    return (step->kind == STEP_DISK_SLOW && step->amount == 1) ||
+           (step->kind == STEP_CLOCK_DRIFT && step->amount == 0);
+}
+
 static bool fault(struct run *r, const struct scenario_step *step, uint32_t node)
 {
     uint8_t need = faults[step->kind].need;
     bool possible = need == ANY_NODE || (need == NODE_UP) == r->nodes[node].up;
-    bool ends = (step->kind == STEP_DISK_SLOW && step->amount == 1) || /* see scenario_undo */
-                (step->kind == STEP_CLOCK_DRIFT && step->amount == 0);
+    bool ends = ends_fault(step);
     if (!possible || !r->world->ops->fault(r->world, node, step, run_now(r) + step->for_us)) {
         return !scenario_step_harms(step->kind); /* a transfer to the leader has nothing to do */
     }
@@ -232,11 +239,24 @@ static struct roles roles_now(const struct run *r)
     return roles_assign(voters, leader != 0 ? leader : r->trigger.last_leader, leader != 0);
 }
 
+static void remember_fault(struct run *r, const struct scenario_step *step)
+{
+    struct buf text;
+    buf_init(&text, SIZE_MAX / 4);
+    scenario_put_action(&(struct printer) {.out = &text}, step);
+    run_fault_begins(r, "`%.*s`", (int) text.size - 1, (const char *) text.data + 1);
+    buf_release(&text);
+}
+
 static bool take_step(struct run *r, const struct roles *roles, const struct scenario_step *named)
 {
     struct scenario_step step;
     if (!roles_resolve(roles, named, r->scenario->nodes, &step)) {
         return false;
+    }
+    bool harms = scenario_step_harms(step.kind) && !ends_fault(&step);
+    if (harms) {
+        remember_fault(r, &step); /* A check may fail while the step is carried out. */
     }
     bool happened = scenario_step_names_link(step.kind) || step.kind == STEP_PARTITION ||
                     step.kind == STEP_HEAL;
@@ -248,6 +268,9 @@ static bool take_step(struct run *r, const struct roles *roles, const struct sce
                 happened = step_node(r, &step, i) || happened;
             }
         }
+    }
+    if (harms && !happened) {
+        run_fault_skipped(r);
     }
     trigger_undo(&r->trigger, &step, step.a, run_now(r));
     return happened;

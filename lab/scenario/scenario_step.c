@@ -166,7 +166,8 @@ static int read_link(struct reader *r, struct scenario_step *step)
         !target_by_name(unicode_trim(bytes_of(word.data, before - (step->both ? 1 : 0))),
                         &step->a) ||
         !target_by_name(unicode_trim(bytes_after(word, before + 2)), &step->b)) {
-        return reader_bad(r, word, "a link is expected: 1->2, or 1<->2 for both directions");
+        return reader_bad(r, word, "a link is expected: 1->2, or 1<->2 for both directions%s",
+                          word_is(word, "all") ? "; every link is `all<->all`" : "");
     }
     return OK;
 }
@@ -290,6 +291,10 @@ static int narrow(struct reader *r, const char *what, const char *const *forms, 
             list_add(list, sizeof list, next);
         }
         last = next;
+    }
+    if (found.min == range->max && forms == STEP_FORMS && place == 0 &&
+        (word_is(r->words[r->at], "kill") || word_is(r->words[r->at], "stop"))) {
+        return reader_bad(r, r->words[r->at], "unknown fault; to kill a node, write `crash`");
     }
     if (found.min == range->max) {
         return reader_bad(r, r->words[r->at], "unknown %s; one of %s", what, list);
@@ -498,6 +503,11 @@ void scenario_put_step(struct printer *p, const struct scenario_step *step)
         put_form(p, WHEN_FORMS[step->when.kind], step);
         printer_fields(p, step_fields, "when", step);
     }
+    scenario_put_action(p, step);
+}
+
+void scenario_put_action(struct printer *p, const struct scenario_step *step)
+{
     put_form(p, STEP_FORMS[step->kind], step);
     if (step->for_us != 0 && STEPS[step->kind].end != STEP_NONE) {
         put_form(p, "FOR", step);
@@ -551,6 +561,13 @@ static int check_node(const struct scenario *s, const struct scenario_step *step
     if (is_role(step->a) &&
         ((traits & LEADER) != 0 || ((traits & FOLLOWER) != 0 && step->a != SCENARIO_NODE_LEADER))) {
         return check_target(s, step->a, error);
+    }
+    if (is_role(step->a) && (step->kind == STEP_RESTART || step->kind == STEP_REJOIN)) {
+        return scenario_error(error,
+                              "this step takes a node's number, 1 to %u, because roles move; write "
+                              "`%s %s for 3s` instead",
+                              s->nodes, step->kind == STEP_RESTART ? "crash" : "isolate",
+                              role_name(step->a));
     }
     return step->a >= SCENARIO_NODE_FOLLOWER
                ? scenario_error(error, "this step takes %sa node's number, 1 to %u",

@@ -32,6 +32,8 @@ void printer_put(struct printer *p, const char *format, ...) __attribute__((form
 void printer_fields(struct printer *p, const struct field *table, const char *line,
                     const void *base);
 void scenario_put_step(struct printer *p, const struct scenario_step *step);
+/* Prints a space and the step, without its time or condition. */
+void scenario_put_action(struct printer *p, const struct scenario_step *step);
 void scenario_put_condition(struct printer *p, const struct scenario_when *when);
 
 #endif

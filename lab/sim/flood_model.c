@@ -39,11 +39,27 @@ struct blob *flood_model_put_new(struct flood_model *m, uint32_t size, uint32_t 
     return pb_blob(&API_PUT(key_of(m, number), value_of(m, number))->base);
 }
 
+static struct observation said_put(uint32_t number, struct witness who, int64_t revision)
+{
+    return revision == 0
+               ? observed(who, "put %u of the flood is not applied", number)
+               : observed(who, "put %u of the flood makes revision %" PRId64, number, revision);
+}
+
+static struct observation logged(const struct flood_model *m, uint32_t number)
+{
+    const struct flood_put *put = &m->puts[number];
+    return said_put(number,
+                    put->revision == 0 ? run_witness(WITNESS_LOG, m->run, 0) : put->applied_by,
+                    put->revision);
+}
+
 static void judge_refusal(const struct flood_model *m, uint32_t number)
 {
     if (m->puts[number].refused && m->puts[number].revision != 0) {
-        run_fail(m->run, "A1", "put %u was refused, but is applied at revision %" PRId64, number,
-                 m->puts[number].revision);
+        run_violate(m->run,
+                    VIOLATION("A1", VIOLATION_REFUSED,
+                              said_put(number, m->puts[number].answered_by, 0), logged(m, number)));
     }
 }
 
@@ -59,25 +75,30 @@ void flood_model_applied(struct flood_model *m, struct bytes request, int64_t re
     }
     const uint32_t number = enc_get_u32(put->value.data);
     ASSERT(number < m->count); /* P2 has been checked */
+    const struct witness who = run_witness(WITNESS_LOG, m->run, 0);
     if (m->puts[number].revision != 0) {
-        run_fail(m->run, "A1", "put %u is applied again at revision %" PRId64, number, revision);
+        run_violate(m->run, VIOLATION("A1", VIOLATION_TWICE, logged(m, number),
+                                      said_put(number, who, revision)));
     }
     m->puts[number].revision = revision;
+    m->puts[number].applied_by = who;
     judge_refusal(m, number);
 }
 
-void flood_model_acknowledged(struct flood_model *m, uint32_t number, int64_t revision)
+void flood_model_acknowledged(struct flood_model *m, uint32_t number, int64_t revision,
+                              struct witness who)
 {
+    m->puts[number].answered_by = who;
     if (m->puts[number].revision != revision) {
-        run_fail(m->run, "A1",
-                 "put %u is answered with revision %" PRId64 ", but the log says %" PRId64, number,
-                 revision, m->puts[number].revision);
+        run_violate(m->run, VIOLATION("A1", "A write was acknowledged with a wrong revision",
+                                      logged(m, number), said_put(number, who, revision)));
     }
     m->acknowledged = revision > m->acknowledged ? revision : m->acknowledged;
 }
 
-void flood_model_refused(struct flood_model *m, uint32_t number)
+void flood_model_refused(struct flood_model *m, uint32_t number, struct witness who)
 {
+    m->puts[number].answered_by = who;
     m->puts[number].refused = true;
     judge_refusal(m, number);
 }
@@ -97,7 +118,8 @@ static const struct flood_put *visible_put(const struct flood_model *m, uint32_t
     return latest;
 }
 
-void flood_model_listed(struct flood_model *m, const Api__RangeResponse *list, int64_t floor)
+void flood_model_listed(struct flood_model *m, const Api__RangeResponse *list, int64_t floor,
+                        struct witness who)
 {
     size_t count = 0;
     bool equal = true;
@@ -109,12 +131,32 @@ void flood_model_listed(struct flood_model *m, const Api__RangeResponse *list, i
                     bytes_equal(PB_BYTES(kv->key), key_of(m, key)) &&
                     bytes_equal(PB_BYTES(kv->value), value_of(m, (uint32_t) (put - m->puts)));
         }
+        if (!equal) {
+            run_violate(m->run,
+                        VIOLATION("A2", "A list does not show the state of its revision",
+                                  logged(m, (uint32_t) (put - m->puts)),
+                                  observed(who, "the list at revision %" PRId64 " lacks that value",
+                                           list->header->revision)));
+        }
     }
-    if (!equal || count != list->n_kvs || list->count != (int64_t) count || list->more) {
-        run_fail(m->run, "A2", "a list differs from the log at revision %" PRId64,
-                 list->header->revision);
+    if (count != list->n_kvs || list->count != (int64_t) count || list->more) {
+        run_violate(m->run,
+                    VIOLATION("A2", VIOLATION_MISCOUNT,
+                              observed(run_witness(WITNESS_LOG, m->run, 0),
+                                       "revision %" PRId64 " has %zu keys", list->header->revision,
+                                       count),
+                              observed(who,
+                                       "`count` is %" PRId64
+                                       " and `more` is %s, while `kvs` has length %zu",
+                                       list->count, list->more ? "true" : "false", list->n_kvs)));
     } else if (list->header->revision < floor) {
-        run_fail(m->run, "A2", "a list shows revision %" PRId64 " after %" PRId64 " was answered",
-                 list->header->revision, floor);
+        uint32_t number = 0;
+        while (number + 1 < m->count && m->puts[number].revision != floor) {
+            number++;
+        }
+        run_violate(m->run, VIOLATION("A2", "A list was stale",
+                                      said_put(number, m->puts[number].answered_by, floor),
+                                      observed(who, "a list that began later has revision %" PRId64,
+                                               list->header->revision)));
     }
 }

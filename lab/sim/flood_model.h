@@ -9,6 +9,7 @@
 
 #include "base/arena.h"
 #include "base/blob.h"
+#include "lab/run/core/run_verdict.h"
 #include "lab/run/run.h"
 
 /* The keys lie in this range, before those of all other clients. */
@@ -19,6 +20,7 @@ struct flood_put {
     int64_t revision; /* 0 until it is applied */
     uint32_t size;    /* of its value */
     bool refused;
+    struct witness applied_by, answered_by;
 };
 
 /* The owner zeroes it, sets the first two fields, and frees `puts`. */
@@ -37,11 +39,12 @@ struct blob *flood_model_put_new(struct flood_model *m, uint32_t size, uint32_t 
 /* The log has applied this put request of any client. */
 void flood_model_applied(struct flood_model *m, struct bytes request, int64_t revision);
 
-void flood_model_acknowledged(struct flood_model *m, uint32_t number, int64_t revision);
-void flood_model_refused(struct flood_model *m, uint32_t number);
+void flood_model_acknowledged(struct flood_model *m, uint32_t number, int64_t revision,
+                              struct witness who);
+void flood_model_refused(struct flood_model *m, uint32_t number, struct witness who);
 
 /* Judges a list of the whole range. `floor` is what `acknowledged` was when the call began. */
-void flood_model_listed(struct flood_model *m, const struct Api__RangeResponse *list,
-                        int64_t floor);
+void flood_model_listed(struct flood_model *m, const struct Api__RangeResponse *list, int64_t floor,
+                        struct witness who);
 
 #endif

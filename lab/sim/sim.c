@@ -3,6 +3,7 @@
  */
 #include "lab/sim/sim.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -10,6 +11,7 @@
 #include "base/mem.h"
 #include "kv/watch/watch.h"
 #include "lab/sim/sim_grpc.h"
+#include "lab/run/core/run_verdict.h"
 #include "lab/sim/sim_internal.h"
 
 enum {
@@ -26,7 +28,17 @@ void sim_count(struct sim *sim, enum run_counter count)
 static void on_violation(void *ctx, const char *property, const char *text)
 {
     struct sim *sim = ctx;
-    run_fail(sim->run, property, "%s", text);
+    const struct call *call = sim->judged;
+    if (call == NULL || violation_of_property(property) == NULL) {
+        run_fail(sim->run, property, "%s", text);
+        return;
+    }
+    const struct witness asked = {call->asked_us, WITNESS_REQUEST, .node = (uint8_t) call->node};
+    run_violate(sim->run,
+                VIOLATION(property, violation_of_property(property),
+                          observed(asked, "the log was committed up to index %" PRIu64 " by then",
+                                   call->floor),
+                          observed(run_witness(WITNESS_CALL, sim->run, call->node), "%s", text)));
 }
 
 static void on_trace(void *ctx, const struct trace_event *event)

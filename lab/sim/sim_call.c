@@ -73,12 +73,14 @@ static void answer(struct sim *sim, uint32_t client, const struct replica_reply 
         /* A renewal that is certain to succeed may be answered as soon as it is committed (K6). */
         uint64_t known = reply->renewed.ttl > 0 ? u64_max(status.consensus.commit, status.applied)
                                                 : status.applied;
+        sim->judged = call;
         observer_answered(sim->observer, n->id, call->current ? call->floor : 0, known,
                           call->current && call->writes);
         if (call->current && !call->writes) {
             observer_read(sim->observer, n->id,
                           (struct observer_call){call->asked_us, call->floor});
         }
+        sim->judged = NULL;
         if (!call->writes && reply->result != NULL) {
             sim_space_shown(sim, n, "answers a read");
         }

@@ -120,10 +120,12 @@ static void load_answered(struct sim_grpc *g, const struct pipe_call *call, cons
         g->renew_us = g->sim->now_us;
     } else if (call->tag == TAG_PUT) {
         const Api__PutResponse *put = response;
-        flood_model_acknowledged(&g->model, call->number, put->header->revision);
+        flood_model_acknowledged(&g->model, call->number, put->header->revision,
+                                 run_witness(WITNESS_WRITE, g->sim->run, call->client->node));
         sim_count(g->sim, COUNT_FLOOD_PUTS);
     } else if (call->client->role == CLIENT_LISTS) {
-        flood_model_listed(&g->model, response, call->floor);
+        flood_model_listed(&g->model, response, call->floor,
+                           run_witness(WITNESS_READ, g->sim->run, call->client->node));
         sim_count(g->sim, COUNT_LISTS);
     }
 }
@@ -138,7 +140,8 @@ static void load_failed(struct sim_grpc *g, const struct pipe_call *call, int er
     if (call->tag == TAG_PUT) {
         sim_count(sim, COUNT_FLOOD_FAILED);
         if (err != ERR_TIMEOUT && err != ERR_SESSION_EXPIRED) {
-            flood_model_refused(&g->model, call->number);
+            flood_model_refused(&g->model, call->number,
+                                run_witness(WITNESS_WRITE, g->sim->run, call->client->node));
         }
     } else if (sim->scenario->answers_us != 0) {
         run_miss(sim->run, "answers", call->tag == TAG_LEASE_RENEW ? "A4" : "R11",

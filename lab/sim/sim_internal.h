@@ -239,6 +239,7 @@ struct sim {
     struct run_result *result;
     struct run *run;
     struct observer *observer;
+    const struct call *judged; /* the call whose answer the observer is checking, or NULL */
     uint64_t now_us;
     uint64_t run_us; /* when the run wants its next turn */
     struct event *heap;

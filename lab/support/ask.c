@@ -65,6 +65,9 @@ static void tell_range(const Api__RangeResponse *range, struct told *told)
         told->keys[told->reads] =
             (struct told_key){true, PB_BYTES(kv->value), kv->mod_revision, kv};
     }
+    if (range->n_kvs > 1 || range->count != (int64_t) range->n_kvs || range->more) {
+        told->miscounted = range;
+    }
     told->reads++;
 }
 

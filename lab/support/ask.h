@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 
 struct Api__KeyValue;
+struct Api__RangeResponse;
 struct ProtobufCMessage;
 
 /* Each appends a request to `out`, which has no limit. */
@@ -54,6 +55,7 @@ struct told {
     uint32_t parts; /* answers inside a transaction's */
     uint32_t reads; /* of them, or the answer itself, that are ranges */
     struct told_key keys[2];
+    const struct Api__RangeResponse *miscounted; /* a range that cannot be that of one key */
 };
 
 /* Bytes are borrowed from the response. */

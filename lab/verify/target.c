@@ -38,6 +38,7 @@ static const void *take(struct target_endpoint *e, const struct client_result *r
     bool ok = result->outcome == CLIENT_OK;
     arena_reset(&e->target->arena);
     e->call = 0;
+    e->answered_us = uv_hrtime() / 1000;
     e->answered =
         ok && pb_unpack(type, blob_bytes(result->message), &e->target->arena, &response) == OK;
     if (!e->answered) {
@@ -52,7 +53,13 @@ static void on_range(void *ctx, const struct client_result *result)
     const Api__RangeResponse *range = take(e, result, &api__range_response__descriptor);
     if (range != NULL) {
         e->cluster = range->header == NULL ? 0 : range->header->cluster_id;
-        e->has_keys = range->count > 0;
+        e->count = range->count;
+        e->keys = range->n_kvs;
+        e->oldest = INT64_MAX;
+        for (size_t i = 0; i < range->n_kvs; i++) {
+            int64_t mod = range->kvs[i]->mod_revision;
+            e->oldest = mod < e->oldest ? mod : e->oldest;
+        }
     }
 }
 
@@ -62,6 +69,7 @@ static void on_delete(void *ctx, const struct client_result *result)
     const Api__DeleteRangeResponse *deleted =
         take(e, result, &api__delete_range_response__descriptor);
     int64_t revision = deleted == NULL || deleted->header == NULL ? 0 : deleted->header->revision;
+    e->cleared_at = revision;
     if (e->target->origin == 0 && revision > 0 && revision < LEDGER_REVISION_MAX) {
         e->target->origin = revision;
     }
@@ -108,9 +116,11 @@ static void on_status(void *ctx, const struct client_result *result)
     target_copy_text(e->target->product, product);
 }
 
-/* Sends a request to each endpoint that has none in flight. */
-static void ask_all(struct target *t, const char *path, const void *message,
-                    void (*on_done)(void *ctx, const struct client_result *result))
+enum whom { EVERYBODY, THOSE_THAT_ANSWERED };
+
+/* Sends a request to each of these endpoints that has none in flight. */
+static void ask(struct target *t, enum whom whom, const char *path, const void *message,
+                void (*on_done)(void *ctx, const struct client_result *result))
 {
     struct client_request request = {.path = path,
                                      .message = pb_blob(message),
@@ -118,7 +128,7 @@ static void ask_all(struct target *t, const char *path, const void *message,
                                          u64_max(t->options->timeout_us / 1000, TIMEOUT_MIN_MS),
                                      .on_done = on_done};
     for (uint32_t i = 0; i < t->options->count; i++) {
-        if (t->endpoints[i].call == 0) {
+        if (t->endpoints[i].call == 0 && (whom == EVERYBODY || t->endpoints[i].answered)) {
             request.endpoint = (int32_t) i;
             request.ctx = &t->endpoints[i];
             t->endpoints[i].call = client_call(t->client, &request);
@@ -166,9 +176,9 @@ static int check_endpoints(struct target *t, struct buf *error)
 {
     const char *prefix = t->options->prefix;
     char end[RUN_PREFIX_MAX + 1];
-    ask_all(t, CLIENT_RANGE,
-            API_RANGE(prefix, API_TO(prefix_end(t, end)), .count_only = true, .serializable = true),
-            on_range);
+    ask(t, EVERYBODY, CLIENT_RANGE,
+        API_RANGE(prefix, API_TO(prefix_end(t, end)), .count_only = true, .serializable = true),
+        on_range);
     (void) wait_all(t);
     for (uint32_t i = 0; i < t->options->count; i++) {
         const struct target_endpoint *e = &t->endpoints[i];
@@ -180,7 +190,7 @@ static int check_endpoints(struct target *t, struct buf *error)
                                   client_endpoint(t->client, 0), client_endpoint(t->client, i)));
             return ERR_INVALID;
         }
-        if (e->has_keys) {
+        if (e->count > 0) {
             ERR_IGNORE(buf_printf(error, "the prefix %s is in use", prefix));
             return ERR_INVALID;
         }
@@ -254,7 +264,7 @@ void target_turn(struct target *t)
 
 void target_poll(struct target *t)
 {
-    ask_all(t, CLIENT_STATUS, API_NEW(StatusRequest, status_request), on_status);
+    ask(t, EVERYBODY, CLIENT_STATUS, API_NEW(StatusRequest, status_request), on_status);
 }
 
 uint32_t target_leader(const struct target *t)
@@ -286,7 +296,15 @@ uint32_t target_clear(struct target *t)
         client_cancel(t->client, t->endpoints[i].call);
         t->endpoints[i].call = 0;
     }
-    ask_all(t, CLIENT_DELETE, API_DELETE(t->options->prefix, API_TO(prefix_end(t, end))),
-            on_delete);
+    ask(t, EVERYBODY, CLIENT_DELETE, API_DELETE(t->options->prefix, API_TO(prefix_end(t, end))),
+        on_delete);
+    return wait_all(t);
+}
+
+uint32_t target_list(struct target *t)
+{
+    char end[RUN_PREFIX_MAX + 1];
+    ask(t, THOSE_THAT_ANSWERED, CLIENT_RANGE,
+        API_RANGE(t->options->prefix, API_TO(prefix_end(t, end))), on_range);
     return wait_all(t);
 }

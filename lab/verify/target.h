@@ -33,7 +33,11 @@ struct target_endpoint {
     bool answered;                /* The last request has succeeded. */
     char error[TARGET_TEXT_SIZE]; /* This says why the last request has failed. */
     uint64_t cluster;
-    bool has_keys;        /* The prefix was in use before the check. */
+    uint64_t answered_us; /* The last request has ended then, by uv_hrtime. */
+    int64_t cleared_at;   /* The last delete of the prefix was answered with this revision. */
+    int64_t count;        /* The last read of the prefix had this `count`, */
+    uint64_t keys;        /* this many keys, */
+    int64_t oldest;       /* and this lowest mod revision, or INT64_MAX. */
     uint64_t leader_term; /* This is 0 unless the last status said that the endpoint leads. */
     uint64_t headroom;    /* See target_headroom. */
 };
@@ -72,6 +76,10 @@ uint64_t target_headroom(const struct target *t);
 
 /* Deletes the prefix through every endpoint, waits, and returns how many have confirmed it. */
 uint32_t target_clear(struct target *t);
+
+/* Reads the prefix at each endpoint that has confirmed target_clear, waits, and returns how many
+ * have answered. */
+uint32_t target_list(struct target *t);
 
 /* Copies a text of the store, with a question mark for each byte that is not printable ASCII. */
 void target_copy_text(char to[TARGET_TEXT_SIZE], const char *from);

@@ -52,6 +52,7 @@ struct verify {
     uint64_t give_up_us;  /* The current wait ends then. */
     uint32_t interrupts;  /* This many interrupts have had their effect. */
     uint64_t spent;       /* This much of the budget is used. */
+    uint32_t failing;     /* The last call has failed at these endpoints, a bit for each. */
     uint32_t last_reader; /* The final reads go to this endpoint until one fails. */
     struct {
         uint64_t start_us;
@@ -127,6 +128,11 @@ static void count_failure(struct verify *v, uint32_t client, const char *text)
     target_copy_text(printable, text);
     (void) snprintf(v->error, sizeof v->error, "node %u: %s", endpoint + 1, printable);
     v->sample.failed++;
+    if ((v->failing >> endpoint & 1) == 0) { /* This is all that a client sees of a fault. */
+        run_fault_begins(v->run, "calls to node %u began to fail (%.50s)", endpoint + 1,
+                         printable[0] == '\0' ? "an error without a text" : printable);
+        v->failing |= 1U << endpoint;
+    }
     if (endpoint == v->last_reader) {
         v->last_reader = (endpoint + 1) % v->target->options->count;
     }
@@ -155,6 +161,7 @@ static void on_answer(void *ctx, uint32_t client, const struct run_answer *answe
     }
     if (answer->err == OK) {
         v->result.silent &= ~(1U << v->open[client].endpoint);
+        v->failing &= ~(1U << v->open[client].endpoint);
         s->writes += v->open[client].writes;
         s->reads += !v->open[client].writes;
         s->answered[v->open[client].endpoint]++;
@@ -222,15 +229,12 @@ static const struct world_ops ops = {.now = now_of,
 
 /* ---- The run ---- */
 
-/* The mix has no compaction. It deletes only lists that have grown long, because a delete with an
- * unknown outcome would excuse any later loss of its key. */
+/* The mix has no compaction. Its deletes have keys of their own (run_values.h). */
 static void make_scenario(const struct verify *v, struct scenario *s)
 {
-    static const uint32_t mix[SCENARIO_OPS] = {[SCENARIO_OP_PUT] = 2,
-                                               [SCENARIO_OP_GET] = 6,
-                                               [SCENARIO_OP_CAS] = 1,
-                                               [SCENARIO_OP_APPEND] = 1,
-                                               [SCENARIO_OP_TXN] = 1};
+    static const uint32_t mix[SCENARIO_OPS] = {[SCENARIO_OP_PUT] = 3,    [SCENARIO_OP_DEL] = 1,
+                                               [SCENARIO_OP_GET] = 7,    [SCENARIO_OP_CAS] = 1,
+                                               [SCENARIO_OP_APPEND] = 1, [SCENARIO_OP_TXN] = 1};
     scenario_init(s, engine_by_id(ENGINE_RAFT), v->options->seed); /* No engine runs here. */
     memcpy(s->mix, mix, sizeof mix);
     s->nodes = v->target->options->count;
@@ -311,9 +315,59 @@ static void drive(struct verify *v)
     verify_watches_cover(v->watchers, &v->result.coverage);
 }
 
+static struct witness witness_of(enum witness_kind kind, const struct verify *v, uint32_t endpoint)
+{
+    return (struct witness) {v->target->endpoints[endpoint].answered_us - v->start_us,
+                             (uint8_t) kind, .node = (uint8_t) (endpoint + 1)};
+}
+
+/* Deletes the prefix and reads it. Returns false if another try may help. A write with an unknown
+ * outcome may still arrive, so only a key that is older than the delete proves it wrong. */
+static bool clear_prefix(struct verify *v)
+{
+    struct target *t = v->target;
+    struct witness deleted_by = {0};
+    int64_t revision = INT64_MIN;
+    (void) target_clear(t);
+    for (uint32_t i = 0; i < t->options->count; i++) {
+        if (t->endpoints[i].answered && t->endpoints[i].cleared_at >= revision) {
+            revision = t->endpoints[i].cleared_at;
+            deleted_by = witness_of(WITNESS_DELETE, v, i);
+        }
+    }
+    v->result.cleared = target_list(t);
+    for (uint32_t i = 0; i < t->options->count; i++) {
+        const struct target_endpoint *e = &t->endpoints[i];
+        if (!e->answered || (e->keys == 0 && e->count == 0)) {
+            continue;
+        }
+        const struct observation deleted =
+            observed(deleted_by, "the whole prefix is deleted at revision %" PRId64, revision);
+        const struct witness who = witness_of(WITNESS_READ, v, i);
+        v->result.cleared = 0;
+        if (e->count != (int64_t) e->keys) {
+            run_violate(v->run, VIOLATION("K1", VIOLATION_MISCOUNT, deleted,
+                                          observed(who,
+                                                   "`count` is %" PRId64
+                                                   ", while `kvs` has length %" PRIu64,
+                                                   e->count, e->keys)));
+            return true;
+        }
+        if (e->oldest <= revision || e->oldest <= v->run->values->revision_floor) {
+            run_violate(v->run, VIOLATION("K1", "An acknowledged delete left keys behind", deleted,
+                                          observed(who,
+                                                   "the prefix has %" PRIu64
+                                                   " keys, the oldest from revision %" PRId64,
+                                                   e->keys, e->oldest)));
+            return true;
+        }
+    }
+    return v->result.cleared > 0;
+}
+
 static void remove_keys(struct verify *v)
 {
-    while ((v->result.cleared = target_clear(v->target)) == 0 && !gives_up(v)) {
+    while (!clear_prefix(v) && !gives_up(v)) {
         for (uint64_t end_us = now_of(&v->world) + SECOND_US / 4; now_of(&v->world) < end_us;) {
             target_turn(v->target);
         }
@@ -341,6 +395,10 @@ static void count_operations(struct verify_result *r)
                                 : op->kind == HIST_TXN ? VERIFY_TXN
                                                        : VERIFY_CAS;
         r->writes += changes && op->result == HIST_OK && op->ok;
+        if (op->kind == HIST_DEL) {
+            r->deletes += op->result == HIST_OK && op->ok;
+            continue;
+        }
         r->tried[kind] = true;
         r->answered[kind] = r->answered[kind] || op->result == HIST_OK;
     }
@@ -381,7 +439,8 @@ static enum verify_verdict judge(struct verify *v)
         enum lincheck_verdict verdict = lincheck_run(r->history, &limit, &report);
         (void) snprintf(r->run.text, sizeof r->run.text, "%s", report.text);
         if (verdict == LINCHECK_WRONG) {
-            r->run.seen_us = history_get(r->history, report.op)->return_ns / 1000;
+            const struct violation wrong = lincheck_violation(r->history, &report);
+            run_violate(v->run, &wrong);
             return VERIFY_RED;
         }
         if (verdict != LINCHECK_OK) {
@@ -444,11 +503,11 @@ int verify_execute(struct target *t, const struct verify_options *options,
     run_begin(v.run);
     drive(&v);
     real_calls_close(v.calls);
-    run_free(v.run);
     remove_keys(&v);
     count_operations(&v.result);
     v.result.lost = v.result.coverage.read_back ? loss_lost(v.result.history) : 0;
     v.result.verdict = judge(&v);
+    run_free(v.run);
     *ret_result = v.result;
 out:
     scenario_release(&scenario);

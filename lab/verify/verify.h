@@ -38,7 +38,7 @@ struct verify_options {
 
 enum verify_verdict { VERIFY_GREEN, VERIFY_RED, VERIFY_UNDECIDED };
 
-/* The kinds of key calls. Deletes are not listed, because target_open has had one answered. */
+/* The kinds of key calls. A verdict needs an answer to each. Deletes are counted apart. */
 enum verify_kind { VERIFY_PUT, VERIFY_GET, VERIFY_CAS, VERIFY_TXN, VERIFY_READ_TXN, VERIFY_KINDS };
 
 const char *verify_kind_name(enum verify_kind kind);
@@ -52,8 +52,9 @@ struct verify_result {
     const char *stop_reason;
     uint64_t stop_us;
     uint64_t writes;  /* This many writes were acknowledged, not counting failed comparisons. */
+    uint64_t deletes; /* This many of them have removed a key. */
     uint64_t lost;    /* This is a lower bound; see loss.h. */
-    uint32_t cleared; /* This many endpoints have confirmed that the keys are removed. */
+    uint32_t cleared; /* This many endpoints have shown an empty prefix after the cleanup. */
     uint32_t silent;  /* These endpoints, a bit for each, have answered none of the operations. */
     bool tried[VERIFY_KINDS], answered[VERIFY_KINDS];
     struct run_coverage coverage;

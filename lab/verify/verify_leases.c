@@ -4,6 +4,8 @@
  * Such a store has unknown clocks, and leases of others. So a holder only grants a lease, attaches
  * its keys and revokes it, which lets the ledger check that the keys go together.
  */
+#include <string.h>
+
 #include "kv/state/request.h"
 #include "lab/run/workloads/lease_caller.h"
 #include "lab/run/workloads/workload.h"
@@ -32,14 +34,28 @@ struct leases {
 
 static void take_revoke(struct run *r, struct holder *h, const Api__LeaseRevokeResponse *response)
 {
-    const struct ledger_witness who = {"the answer to a revoke", "K6"};
+    const struct witness who = h->caller.heard;
     int64_t revision = response->header == NULL ? 0 : response->header->revision;
     for (uint32_t k = 0; k < HOLDER_KEYS; k++) {
         const struct run_key key = {KEY_LEASED, h->caller.number * HOLDER_KEYS + k};
-        if (h->lease.attached[k] != 0 && run_ledger_has(r, revision, who.name)) {
+        if (h->lease.attached[k] != 0 && run_ledger_has(r, revision, who)) {
             run_ledger_show(r, (struct ledger_cell) {revision, run_ledger_key(r, key)}, NULL, who);
             h->caller.mods[k] = 0;
         }
+    }
+}
+
+/* Nearly every error of a foreign store arrives as ERR_TIMEOUT. */
+static bool has_outcome(const struct run_answer *answer)
+{
+    return answer->err != ERR_TIMEOUT ||
+           (answer->text != NULL && strstr(answer->text, "lease not found") != NULL);
+}
+
+static void note_end(struct run *r, const struct holder *h, enum lease_end end)
+{
+    if (h->lease.attached[HOLDER_KEYS - 1] != 0) {
+        ledger_lease_ends(end, r->ledger->checker, h->caller.put);
     }
 }
 
@@ -51,6 +67,11 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
     struct holder *h = &all->at[index];
     const void *response = answer->response;
     uint64_t rest_us = 0;
+    bool revokes = h->caller.tag == TAG_LEASE_REVOKE;
+    h->caller.heard = run_witness(revokes ? WITNESS_REVOKE : WITNESS_LEASE, r, answer->node);
+    if (revokes && has_outcome(answer)) {
+        note_end(r, h, answer->err == OK ? LEASE_END_REVOKE : LEASE_END_EXPIRY);
+    }
     if (answer->err == OK && h->caller.tag == TAG_LEASE_GRANT) {
         h->lease.id = ((const Api__LeaseGrantResponse *) response)->id;
     } else if (answer->err == OK && h->caller.tag == TAG_TXN) {
@@ -83,6 +104,7 @@ static void act(struct run *r, struct holder *h)
     } else if (l->id == 0) {
         lease_caller_send(r, &h->caller, TAG_LEASE_GRANT, API_GRANT(0, TTL_MAX));
     } else if (r->stopping || l->attached[HOLDER_KEYS - 1] != 0) {
+        note_end(r, h, LEASE_END_UNKNOWN);
         lease_caller_send(r, &h->caller, TAG_LEASE_REVOKE, API_REVOKE(l->id));
     } else {
         lease_caller_attach(r, &h->caller, l->attached[0] == 0 ? 0 : 1, l->id);

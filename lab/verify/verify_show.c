@@ -7,10 +7,14 @@
 #include <math.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "lab/check/violation.h"
 #include "lab/page/plot.h"
+
+#define RED_TEXT "Linearizable: NO. "
 
 enum { LINES_MAX = 24, LINE_SIZE = 1024, POINTS_MAX = 600, MARKS_MAX = 40, NAME_SIZE = 96 };
 
@@ -67,9 +71,20 @@ static void say_coverage(struct summary *s, const struct verify_result *r, const
         say(s, "Not checked: revokes, because none was answered.");
     }
     if (c->totals.leases > 0) {
-        say(s, "Leases: %" PRIu64 " ended, each with all its keys at once.", c->totals.leases);
+        say(s,
+            "Leases: %" PRIu64 " ended, each with all its keys at once; %" PRIu64
+            " by a revoke and %" PRIu64 " by expiry.",
+            c->totals.leases, c->totals.ends[LEASE_END_REVOKE], c->totals.ends[LEASE_END_EXPIRY]);
     } else {
         say(s, "Not checked: leases, because no watch saw one end.");
+    }
+    if (c->totals.leases > 0 && c->totals.ends[LEASE_END_EXPIRY] == 0) {
+        say(s, "Not checked: expiry, because no watch saw a lease expire.");
+    }
+    if (r->deletes > 0) {
+        say(s, "Deletes: %" PRIu64 " removed a key.", r->deletes);
+    } else {
+        say(s, "Not checked: deletes, because none removed a key.");
     }
     say_nodes(s, "Not checked: watches, which were refused or silent at", t, c->unwatched);
     say_nodes(s, "Not checked: the last events, which did not arrive from", t, c->behind);
@@ -118,8 +133,7 @@ static void summarize(struct summary *s, const struct verify_result *r, const st
     if (r->verdict == VERIFY_GREEN) {
         say(s, "Linearizable: yes. No read was stale.");
     } else if (r->verdict == VERIFY_RED) {
-        say(s, "Linearizable: NO. At %.3f s: %s", (double) run_shown_us(&r->run) / 1e6,
-            r->run.text);
+        say(s, RED_TEXT "At %.3f s: %s", (double) run_shown_us(&r->run) / 1e6, r->run.text);
     } else {
         say(s, "No verdict: %s", r->run.text);
     }
@@ -130,7 +144,12 @@ void verify_show_text(const struct verify_result *r, const struct target *t, FIL
     struct summary summary;
     summarize(&summary, r, t);
     for (uint32_t i = 0; i < summary.count; i++) {
-        (void) fprintf(out, "%s\n", summary.lines[i]);
+        if (r->verdict == VERIFY_RED && i + 1 == summary.count) {
+            (void) fputs(RED_TEXT, out);
+            violation_print(summary.lines[i] + strlen(RED_TEXT), 2, out);
+        } else {
+            (void) fprintf(out, "%s\n", summary.lines[i]);
+        }
     }
 }
 

@@ -4,8 +4,6 @@
  * Each node has a stream with one watcher of all keys, which resumes when it breaks or stalls. A
  * further stream keeps moving to any node, where it resumes in the past.
  */
-#include <stdio.h>
-
 #include "lab/run/workloads/run_watcher.h"
 #include "lab/run/workloads/workload.h"
 #include "lab/verify/verify_workloads.h"
@@ -51,7 +49,8 @@ static void watched(struct workload *all, uint32_t stream, const Api__WatchRespo
     if (s->node == 0) {
         return;
     }
-    if (compacted > w->next.revision && run_ledger_has(r, compacted, w->name)) {
+    if (compacted > w->next.revision &&
+        run_ledger_has(r, compacted, run_watcher_witness(r, w, WITNESS_WATCH))) {
         w->next = (struct ledger_cell) {compacted, 0};
         s->compacted = true;
         s->last_try = false;
@@ -84,9 +83,10 @@ static void reopen(struct run *r, struct stream *s, bool roams)
     s->last_try = r->phase == PHASE_DRAIN;
     r->world->ops->watch(r->world, s->number, s->node, run_root(r));
     w->id = ++s->ids;
+    w->name = (struct witness) {.node = (uint8_t) s->node,
+                                .stream = (uint8_t) s->number,
+                                .resumed = s->ids > 1};
     run_watcher_create(r, w, s->number, rng_chance(&s->rng, 1, 2));
-    (void) snprintf(w->name, sizeof w->name, "the %swatch on node %u", s->ids > 1 ? "resumed " : "",
-                    s->node);
 }
 
 static void follow(struct run *r, struct stream *s)

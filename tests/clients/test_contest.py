@@ -74,7 +74,7 @@ def test_watch_after_compaction_finds_the_missing_delete_only_in_3_4(etcd):
         "compare", "--real", "-e", "etcd", "--etcd", etcd, "--trials", 1, "--no-output", "watch-after-compaction"
     )
     if "etcd-3.4" in etcd:
-        expect(result, RED, out=r"K5 .* delete of key r\d at revision \d+")
+        expect(result, RED, out=r"(?s)K5 .* without the delete of key r\d")
     else:
         expect(result, GREEN)
 

@@ -14,7 +14,7 @@
 
 enum { A, B, LEASED_A, LEASED_B };
 enum { A1 = 1, A2, A_IF_ABSENT, TXN_A, TXN_B, ATTACH_A, ATTACH_B, UNSENT };
-enum { STATEMENTS_MAX = 6, TEXT_SIZE = 256 };
+enum { STATEMENTS_MAX = 6, TEXT_SIZE = 768 };
 
 static const struct ledger_request requests[] = {
     [A1] = {.key = A},
@@ -39,14 +39,23 @@ struct statement {
 #define SAYS(kind, key, at) {kind, key, .revision = (at)}
 #define NO_EVENT(key, from, to) {QUIET, key, from, .end = (to) + 1}
 
-static void on_violation(void *ctx, const char *property, const char *text)
+static void on_violation(void *ctx, const struct violation *v)
 {
-    (void) snprintf(ctx, TEXT_SIZE, "%s %s", property, text);
+    struct buf text;
+    buf_init(&text, TEXT_SIZE);
+    violation_text(v, &text);
+    (void) snprintf(ctx, TEXT_SIZE, "%s %.*s", v->property, (int) text.size,
+                    (const char *) text.data);
+    buf_release(&text);
 }
 
-static void state(struct ledger *l, const struct statement *s)
+/* Statement n comes from node n, at second n. */
+static void state(struct ledger *l, const struct statement *statements, size_t index)
 {
-    const struct ledger_witness who = {"somebody", "K5"};
+    const struct statement *s = &statements[index];
+    const struct witness who = {(index + 1) * 1000000,
+                                s->kind == ACK ? WITNESS_WRITE : WITNESS_WATCH,
+                                .node = (uint8_t) (index + 1)};
     const struct ledger_cell at = {ORIGIN + s->revision, s->key};
     if (s->kind == ACK) {
         ledger_acknowledge(l, at, s->record.put, who);
@@ -57,7 +66,7 @@ static void state(struct ledger *l, const struct statement *s)
     } else if (s->kind == QUIET) {
         ledger_exclude(l, DEED_PUT | DEED_DELETE, at, ORIGIN + s->end, who);
     } else if (s->kind == REFUSE) {
-        ledger_refuse_put(l, s->record.put);
+        ledger_refuse_put(l, s->record.put, who);
     } else if (s->kind == MISMATCH) {
         ledger_compare_failed(l, s->record.put, NULL, who);
     }
@@ -76,7 +85,7 @@ static struct ledger_totals judge(const struct statement *statements, bool rever
     }
     ledger_send_delete(l, A);
     for (size_t i = 0; i < STATEMENTS_MAX; i++) {
-        state(l, &statements[reversed ? STATEMENTS_MAX - 1 - i : i]);
+        state(l, statements, reversed ? STATEMENTS_MAX - 1 - i : i);
     }
     struct ledger_totals totals = ledger_audit(l);
     ledger_free(l);
@@ -92,13 +101,14 @@ TEST(test_ledger_contradiction_is_named)
         {"put of key a", {ACKS(A, 5, A1), NO_EVENT(A, 1, 1000000000)}},
         {"delete of key a", {ACKS(A, 5, 0), NO_EVENT(A, 5, 5)}},
         {"put of key a", {ACKS(A, 5, A2), SHOWS(A, 5, A1, 2, 2, 1)}},
+        {"not atomic", {SHOWS(A, 2, TXN_A, 2, 2, 1), NO_EVENT(B, 2, 2)}},
         {"put of key b", {SHOWS(A, 2, TXN_A, 2, 2, 1), NO_EVENT(B, 2, 2)}},
-        {"where others saw", {ACKS(A, 2, A2), SHOWS(A, 2, A1, 2, 2, 1)}},
+        {"have diverged", {ACKS(A, 2, A2), SHOWS(A, 2, A1, 2, 2, 1)}},
         {"applied twice", {ACKS(A, 3, A1), SHOWS(A, 2, A1, 2, 2, 1)}},
         {"nobody wrote", {SHOWS(B, 2, A1, 2, 2, 1)}},
         {"nobody wrote", {SHOWS(A, 2, UNSENT, 2, 2, 1)}},
         {"mod revision", {SHOWS(A, 2, A1, 3, 3, 1)}},
-        {"a refused put", {{REFUSE, .record.put = A1}, SHOWS(A, 2, A1, 2, 2, 1)}},
+        {"refused write", {{REFUSE, .record.put = A1}, SHOWS(A, 2, A1, 2, 2, 1)}},
         {"shows the expected value", {{MISMATCH, .record.put = A_IF_ABSENT}}},
         {"comparison was false", {ACKS(A, 1, A1), NO_EVENT(A, 2, 3), ACKS(A, 4, A_IF_ABSENT)}},
         {"another version", {SHOWS(A, 2, A1, 2, 2, 1), SHOWS(A, 3, A1, 2, 2, 2)}},
@@ -122,10 +132,31 @@ TEST(test_ledger_contradiction_is_named)
     }
 }
 
+TEST(test_ledger_contradiction_names_its_two_witnesses_and_no_bystander)
+{
+    static const struct statement cases[][STATEMENTS_MAX] = {
+        {NO_EVENT(A, 1, 3), NO_EVENT(A, 4, 6), NO_EVENT(A, 7, 9), ACKS(A, 5, A1)},
+        {NO_EVENT(B, 1, 9), ACKS(A, 2, A2), ACKS(A, 5, 0), ACKS(A, 2, A1)},
+        {NO_EVENT(B, 1, 9), ACKS(A, 2, A1), ACKS(A, 3, A2), ACKS(A, 4, A1)},
+        {NO_EVENT(A, 3, 9), ACKS(A, 2, A1), SAYS(ABSENT, A, 7), SAYS(ABSENT, A, 6)},
+        {ACKS(A, 2, A1), SHOWS(A, 2, A1, 2, 2, 1), NO_EVENT(A, 3, 9), SHOWS(A, 3, A1, 2, 2, 2)},
+    };
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(cases); i++) {
+        char text[TEXT_SIZE] = "";
+        (void) judge(cases[i / 2], i % 2 == 1, text);
+        const char *first = strstr(text, "At 2.000000 s, node 2 ");
+        if (first == NULL || strstr(first, "At 4.000000 s, node 4 ") == NULL) {
+            fail_msg("case %zu gives \"%s\"", i / 2, text);
+        }
+    }
+}
+
 TEST(test_ledger_what_nobody_saw_stays_open_and_is_counted)
 {
     static const struct {
-        struct ledger_totals totals;
+        struct {
+            uint64_t unconfirmed, leases;
+        } totals;
         struct statement statements[STATEMENTS_MAX];
     } cases[] = {
         {{0, 0}, {ACKS(A, 1, A1), SHOWS(A, 4, A1, 1, 1, 1), SHOWS(A, 5, A2, 5, 1, 2)}},

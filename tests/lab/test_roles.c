@@ -133,6 +133,8 @@ TEST(test_roles_and_requirements_that_cannot_be_are_refused)
         {"at 1s restart follower", "this step takes a node's number"},
         {"at 1s cut leader->leader", "this names one role twice"},
         {"at 1s cut leader->it", "this step takes a role, or a node's number"},
+        {"at 1s kill leader", "write `crash`"},
+        {"at 1s link all loss 10%", "`all<->all`"},
         {"at 1s cut ->leader", "a link is expected"},
         {"at 1s partition leader | 2", "by number or by role, not both"},
         {"at 1s partition leader | leader", "each node once"},

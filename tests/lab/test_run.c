@@ -217,6 +217,33 @@ TEST(test_run_answer_that_cannot_be_is_red)
     end(&stuck);
 }
 
+TEST(test_run_violation_names_the_last_fault_that_acted_before_it)
+{
+    struct fake_world f = {.revision = 1};
+    begin(&f, SCENARIO_OP_PUT,
+          "at 1ms isolate 3\nat 1s crash 2\nat 1100ms crash 2\nat 1200ms heal\n");
+    run_calls(&f, 200);
+    const struct scenario_step pause = {.kind = STEP_PAUSE, .a = 1, .for_us = 1000};
+    f.now_us++;
+    assert_true(run_step(f.run, &pause));
+    f.stuck = true;
+    run_calls(&f, 201);
+    assert_non_null(strstr(f.result.text, "a write: revision 201 puts value 200 into key r0. At"));
+    assert_non_null(strstr(f.result.text, "value 201 into key r0. Last fault: `pause 1 for 1ms`"));
+    assert_non_null(strstr(f.result.text, "between the two; before both, `crash 2` at 1.000 s."));
+    end(&f);
+}
+
+TEST(test_run_missed_expectation_does_not_hide_an_unmet_requirement)
+{
+    struct fake_world f = {.revision = 1, .script = {OK, SILENCE}};
+    begin(&f, SCENARIO_OP_GET, "expect answers from 1s\nrequire count joins 1\n");
+    run_calls(&f, UINT32_MAX);
+    assert_true(f.result.only_missed);
+    assert_non_null(strstr(f.result.text, "require count joins 1: never happened"));
+    end(&f);
+}
+
 /* What is open when the run is stopped stays unknown. */
 TEST(test_run_stopped_leaves_open_calls_unknown)
 {

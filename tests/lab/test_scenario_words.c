@@ -145,8 +145,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nwhen no leader after",
          "line 2: the line ends where a duration such as 250us, 50ms, 1.5s, 0 or 2 "
          "election-timeouts is expected"},
-        {"scenario 2\nwhen no leader after 1s after 2s heal",
-         "line 2: `after`: it is given twice"},
+        {"scenario 2\nwhen no leader after 1s after 2s heal", "line 2: `after`: it is given twice"},
         {"scenario 2\nwhen no leader times 3", "line 2: the line ends where a fault is expected"},
         {"scenario 2\nexpect green",
          "line 2: `green`: unknown expectation; one of safe, available, gap, answers, voters, "
@@ -208,7 +207,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nnodes 5\nat 1s transfer leader",
          "`at 1s transfer leader`: this step takes a follower, or a node's number, 1 to 5"},
         {"scenario 2\nnodes 5\nat 1s restart leader",
-         "`at 1s restart leader`: this step takes a node's number, 1 to 5"},
+         "`at 1s restart leader`: this step takes a node's number, 1 to 5, because roles move; "
+         "write `crash leader for 3s` instead"},
         {"scenario 2\nnodes 5\nat 1s disk all wipe",
          "`at 1s disk all wipe`: this step takes a node's number, 1 to 5"},
         {"scenario 2\nnodes 5\nat 1s disk 1 slow 0",
@@ -261,7 +261,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nnodes 5\nclients 0\nwhen writes 1 heal",
          "`when writes 1 heal`: there are no clients to write"},
         {"scenario 2\nnodes 5\nat 1s rejoin leader",
-         "`at 1s rejoin leader`: this step takes a node's number, 1 to 5"},
+         "`at 1s rejoin leader`: this step takes a node's number, 1 to 5, because roles move; "
+         "write `isolate leader for 3s` instead"},
         {"scenario 2\nnodes 5\nat 1s disk 2 delay 3601s",
          "line 3: TIME: 3601s is outside of 0 to 3600s"},
         {"scenario 2\nnodes 5\nmode liveness core 1 2 3\nat 1s power-loss all\nat 1s disk "

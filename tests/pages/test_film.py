@@ -87,12 +87,12 @@ def test_a_red_run_opens_before_its_violation_and_plays_up_to_it():
         assert "K1 is violated at" in ready(page).text(".film-caption")
         assert not page.all(".alarm p")
         page.click("summary", "What goes wrong")
-        read = re.search(r'return of (get \w+) read "(\d+)"', page.text(".film-caption"))
+        read = re.search(r"serializable read: key (\w+) has value (\d+)[^)]*\)\. Last fault", page.text(".film-caption"))
         page.press(Keys.ARROW_RIGHT)
         page.js("stage.speed = 16;")
         page.click("#play")
         assert "not linearizable" in page.text(".alarm p")
-        assert f"{read[1]} → {read[2]}" in page.text(".story")
+        assert f"get {read[1]} → {read[2]}" in page.text(".story")
 
 
 def test_an_installed_program_opens_a_script_of_the_playground():

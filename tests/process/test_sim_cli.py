@@ -403,13 +403,13 @@ def test_a_picture_of_a_red_run_ends_with_the_violation():
     said = expect(sim("show", "--scenario", red_file(), "--html", path("r.html"), "--text"), GREEN)
     assert "==== R11: " in said.stdout, said.stdout[-500:]
     with open(path("r.html"), encoding="utf-8") as f:
-        assert "R11 violated here" in f.read()
+        assert "expectation missed here" in f.read()
 
 
 def test_a_picture_of_a_wrong_read_ends_with_its_answer_and_not_with_the_run():
     script = os.path.join(ROOT, "lab/faults/control-stale-reads.fault")
     text = expect(sim("show", "--scenario", script, "-e", "raft"), GREEN, "==== K1: ").stdout
-    returned_s = int(re.search(r"returned at (\d+) ns", text)[1]) // 1000 / 1e6
+    returned_s = float(re.findall(r"At (\S+) s, node", text)[1])
     assert re.findall(r"(?m)^ +(\d+\.\d{6}) .*-> OK", text)[-1] == f"{returned_s:.6f}", text[-2000:]
 
 
@@ -431,7 +431,7 @@ def test_a_red_run_names_the_command_of_its_film():
     film = subprocess.run(re.search(r"^  film +(.*)$", told, re.M)[1], shell=True, check=True,
                           capture_output=True, text=True, timeout=300, cwd=work).stdout
     when = re.search(r"^  when +(\S+) s", told, re.M)[1]
-    assert film.startswith(f"R11 is violated at {when} s.") and "Open synod-play.html" in film, film
+    assert film.startswith(f"An expectation is missed at {when} s.") and "Open synod-play.html" in film, film
 
 
 def test_a_film_that_does_not_fit_says_what_is_cut():

@@ -24,9 +24,10 @@ from verifier import UNDECIDED, Verifier
 # These are field numbers of rpc.proto, and paths of them.
 KEY, COMPARE, THEN, SUCCEEDED, RESPONSES, KVS, EVENTS = 1, 1, 2, 2, 3, 2, 11
 REVISION, START, FIRST_PUT, FOUND = (1, 3), (1, 3), (THEN, 2), (RESPONSES, 1, KVS)
-MOD, VERSION = 3, 4
+MOD, VERSION, COUNT, RANGE_END, DELETED, TTL = 3, 4, 4, 2, 2, 1
+NOT_FOUND = 5
 CALLS = 400  # In this many calls, each kind occurs.
-MISSING = "(misses the( acknowledged)?|implies a) (put|delete) of key "
+MISSING = "missed a change.*key "
 
 
 class Liar(Proxy):
@@ -103,6 +104,38 @@ class SplitLease(Liar):
         return self.forward(method, request)
 
 
+class IgnoredDelete(Liar):
+    """Says that an existing key was absent. It does so often, since a race may excuse one answer."""
+
+    deleted = 0
+
+    def call(self, method: str, request: Message) -> Message:
+        if method != "KV/DeleteRange" or RANGE_END in request:
+            return super().call(method, request)
+        found = KVS in self.read(get(request, KEY))
+        self.lied |= found
+        return {**self.forward(method, {KEY: [b"absent"]}), DELETED: [self.deleted * found]}
+
+
+class FeignedDelete(IgnoredDelete):
+    deleted = 1
+
+    def forward(self, method: str, request: Message) -> Message:
+        return super().forward("KV/Put" if request == {KEY: [b"absent"]} else method, request)
+
+
+class WrongDeleted(Liar):
+    def lie(self, method: str, request: Message) -> Message | None:
+        single = method == "KV/DeleteRange" and RANGE_END not in request
+        return {**self.forward(method, request), DELETED: [2]} if single else None
+
+
+class WrongCount(Liar):
+    def lie(self, method: str, request: Message) -> Message | None:
+        answer = self.forward(method, request) if method == "KV/Range" else {}
+        return {**answer, COUNT: [0]} if KVS in answer else None
+
+
 class WatchLiar(Liar):
     """Garbles the first events of each watch, since verify may have left any one watch already."""
 
@@ -175,18 +208,22 @@ def verify(c: Cluster, *proxies: Proxy) -> Iterator[Verifier]:
 @pytest.mark.parametrize(
     ("liar", "text"),
     [
-        (DroppedPut, MISSING + "r"),
-        (DoubledPut, "applied twice|and had it at"),
+        (DroppedPut, MISSING + "[rd]"),
+        (DoubledPut, "applied twice"),
         (HalfTransaction, MISSING + "t"),
-        (AppliedRefusal, "a refused put|not linearizable"),
+        (AppliedRefusal, "refused write took effect"),
         (StaleFailedCompare, MISSING),
         (WrongVersion, "another version"),
         (SplitLease, "of the same lease"),
+        (IgnoredDelete, "answered a delete: key d. does not exist"),
+        (FeignedDelete, MISSING + "d"),
+        (WrongDeleted, "`deleted` is 2"),
+        (WrongCount, "`count` is 0"),
         (DroppedEvent, MISSING),
         (RepeatedEvent, "an earlier event"),
         (SwappedEvents, MISSING + "|an earlier event"),
-        (SplitRevision, "misses the|an earlier event"),
-        (EmptyEvent, "a key that nobody wrote"),
+        (SplitRevision, MISSING + "|an earlier event"),
+        (EmptyEvent, "that nobody wrote"),
         (LateResume, MISSING),
     ],
     ids=lambda value: getattr(value, "__name__", ""),
@@ -194,12 +231,50 @@ def verify(c: Cluster, *proxies: Proxy) -> Iterator[Verifier]:
 def test_lie_is_red(cluster: Cluster, liar: type[Liar], text: str) -> None:
     proxy = liar(cluster[1].client_port)
     with verify(cluster, proxy) as v:
-        if liar in (AppliedRefusal, SplitLease):  # These show at the end, while the others stop the load.
+        if liar in (
+            AppliedRefusal,
+            SplitLease,
+            IgnoredDelete,
+        ):  # These show at the end, while the others stop the load.
             wait_for(lambda: proxy.lied, "the lie")
             calls = proxy.calls
             wait_for(lambda: proxy.calls > calls + 100, "later writes")
             v.interrupt()
-        v.ends(RED, f"Linearizable: NO.*({text})")
+        v.ends(RED, f"(?s)Linearizable: NO.*({text})", r"\n  At \S+ s, node 1 ", r"\n  Last fault: ")
+
+
+class IgnoredCleanup(Liar):
+    def lie(self, method: str, request: Message) -> Message | None:
+        cleans = method == "KV/DeleteRange" and RANGE_END in request and self.calls > 100
+        return self.clean(request) if cleans else None
+
+    def clean(self, _request: Message) -> Message:
+        return self.forward("KV/DeleteRange", {KEY: [b"absent"]})
+
+
+class WriteAfterCleanup(IgnoredCleanup):
+    def clean(self, request: Message) -> Message:
+        answer = self.forward("KV/DeleteRange", request)
+        self.forward("KV/Put", {KEY: [get(request, KEY) + b"r0"]})
+        return answer
+
+
+class NoSingleDeletes(Liar):
+    def lie(self, method: str, request: Message) -> None:
+        if method == "KV/DeleteRange" and RANGE_END not in request:
+            raise RefusalError(UNIMPLEMENTED)
+
+
+class NoExpiry(Liar):
+    def call(self, method: str, request: Message) -> Message:
+        return super().call(method, {TTL: [3600]} if method.endswith("Grant") else request)
+
+
+class ExpiryBeforeEachRevoke(Liar):
+    def lie(self, method: str, request: Message) -> None:
+        if method.endswith("Revoke"):
+            self.forward(method, request)
+            raise RefusalError(NOT_FOUND, b"etcdserver: requested lease not found")
 
 
 class NoWatchesOrLeases(Liar):
@@ -239,7 +314,7 @@ class NoResumesOrRevokes(Liar):
 
 class OtherWriterAndLostAnswers(Liar):
     def lie(self, method: str, request: Message) -> None:
-        if self.calls % 20 == 0 and method in ("KV/Put", "KV/Txn"):
+        if self.calls % 20 == 0 and method in ("KV/Put", "KV/Txn", "KV/DeleteRange"):
             self.forward("KV/Put", {KEY: [b"other"]})
             self.forward(method, request)
             raise RefusalError(UNAVAILABLE)
@@ -261,6 +336,11 @@ class CompactionBeforeWatches(Liar):
     ("store", "code", "texts"),
     [
         (OtherWriterAndLostAnswers, GREEN, ["Lost writes: none of", "Watches: [1-9]", "Leases: [1-9]"]),
+        (IgnoredCleanup, RED, ["could NOT be removed", "delete left keys behind"]),
+        (WriteAfterCleanup, GREEN, [r"The keys are removed\.", "Deletes: [1-9]"]),
+        (NoSingleDeletes, GREEN, ["Not checked: deletes"]),
+        (NoExpiry, GREEN, [r"[1-9]\d* by a revoke and 0 by expiry", "Not checked: expiry"]),
+        (ExpiryBeforeEachRevoke, GREEN, ["; 0 by a revoke and [1-9]"]),
         (NoWatchesOrLeases, GREEN, ["Not checked: watches.* node 1", "Not checked: leases", "not checked for [1-9]"]),
         (CompactionBeforeWatches, GREEN, ["Not checked: events that a compaction", "not checked for [1-9]"]),
         (NoResumesOrRevokes, GREEN, ["Not checked: resuming", "Not checked: revokes"]),

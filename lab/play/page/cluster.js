@@ -77,7 +77,8 @@ class ClusterView {
             el(el(this.alarm, 'p'), 'b', {}, title).after(' ', text.replace(/\.?$/, '.'));
         };
         if (violation) {
-            add(`${violation.property} is violated at ${millis(violation.time)}:`, violation.text);
+            const what = violation.missed ? 'An expectation is missed' : `${violation.property} is violated`;
+            add(`${what} at ${millis(violation.time)}:`, violation.text);
         }
         if (harm) {
             add(HARM_TITLES[harm.kind], harm.text);

@@ -49,23 +49,6 @@ bool run_over(const struct run *r)
     return (r->result->red && !r->world->unmanaged) || r->phase == PHASE_OVER;
 }
 
-void run_fail(struct run *r, const char *property, const char *format, ...)
-{
-    struct run_result *result = r->result;
-    va_list args;
-    if (run_is_violated(result)) {
-        return;
-    }
-    result->red = true;
-    result->only_missed = false;
-    result->unmet[0] = '\0';
-    result->at_us = run_now(r);
-    (void) snprintf(result->property, sizeof result->property, "%s", property);
-    va_start(args, format);
-    (void) vsnprintf(result->text, sizeof result->text, format, args); /* a longer line is cut */
-    va_end(args);
-}
-
 /* These three lines name an outcome. All others are bounds on time or traffic. */
 static bool is_bound(const char *word)
 {

@@ -13,6 +13,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "lab/run/core/run_verdict.h"
 #include "lab/run/run.h"
 #include "lab/scenario/scenario_field.h"
 #include "lab/scenario/trigger.h"
@@ -52,6 +53,7 @@ struct run {
     const struct run_hooks *hooks;
     struct run_result *result;
     struct trigger trigger;
+    struct run_faults faults;
     struct buf request; /* A workload may encode its next call here. */
 
     uint8_t phase;        /* enum run_phase */

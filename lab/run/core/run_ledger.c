@@ -14,9 +14,9 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-static void on_violation(void *ctx, const char *property, const char *text)
+static void on_violation(void *ctx, const struct violation *v)
 {
-    run_fail(ctx, property, "%s", text);
+    run_violate(ctx, v);
 }
 
 void run_ledger_begin(struct run *r)
@@ -47,19 +47,22 @@ uint32_t run_ledger_key(const struct run *r, struct run_key key)
     return r->ledger->first[key.space] + key.number;
 }
 
-bool run_ledger_has(struct run *r, int64_t revision, const char *who)
+bool run_ledger_has(struct run *r, int64_t revision, struct witness who)
 {
     /* A call makes one revision at most; a grant makes it when the lease ends. */
     int64_t last = r->world->unmanaged   ? LEDGER_REVISION_MAX
                    : r->world->shows_log ? r->ledger->revision
                                          : (int64_t) r->result->counts[COUNT_CALLS] + 1;
     if (revision < 1 || revision > last) {
-        run_fail(r, "K5", "%s shows revision %" PRId64 ", which does not exist", who, revision);
+        run_violate(r, VIOLATION("K5", "A node shows a revision that does not exist",
+                                 observed(who, "there is a revision %" PRId64, revision),
+                                 observed((struct witness) {0},
+                                          "Only revisions 1 to %" PRId64 " were possible", last)));
     }
     return !r->result->red;
 }
 
-struct ledger_cell run_ledger_find(struct run *r, const Api__KeyValue *kv, const char *who)
+struct ledger_cell run_ledger_find(struct run *r, const Api__KeyValue *kv, struct witness who)
 {
     struct bytes prefix = bytes_str(r->world->prefix == NULL ? "" : r->world->prefix);
     if (kv != NULL && kv->key.len > prefix.size &&
@@ -72,14 +75,18 @@ struct ledger_cell run_ledger_find(struct run *r, const Api__KeyValue *kv, const
             }
         }
     }
-    run_fail(r, "K5", "%s shows a key that nobody wrote", who);
+    struct bytes key = kv == NULL || kv->key.len == 0 ? bytes_str("") : PB_BYTES(kv->key);
+    run_violate(r, VIOLATION("K5", VIOLATION_INVENTED,
+                             observed(who, "there is a key \"%.*s\"", (int) key.size,
+                                      (const char *) key.data),
+                             observed((struct witness) {0}, "No client sent that key")));
     return (struct ledger_cell){0};
 }
 
 /* What the store shows. */
 
 void run_ledger_show(struct run *r, struct ledger_cell at, const Api__KeyValue *kv,
-                     struct ledger_witness who)
+                     struct witness who)
 {
     if (kv == NULL) {
         (void) ledger_show(r->ledger->checker, at, NULL, who);
@@ -92,16 +99,16 @@ void run_ledger_show(struct run *r, struct ledger_cell at, const Api__KeyValue *
                                          .version = kv->version,
                                          .lease = kv->lease};
     if (ledger_show(r->ledger->checker, at, &record, who)) {
-        run_saw(r, r->ledger->keys[at.key].key, kv->mod_revision, PB_BYTES(kv->value));
+        (void) run_saw(r, r->ledger->keys[at.key].key, kv->mod_revision, PB_BYTES(kv->value), who);
     }
 }
 
-void run_ledger_show_delete(struct run *r, struct ledger_cell at, struct ledger_witness who)
+void run_ledger_show_delete(struct run *r, struct ledger_cell at, struct witness who)
 {
     ledger_show_delete(r->ledger->checker, at, who);
     const struct run_ledger *l = r->ledger;
     if (l->keys[at.key].key.space == KEY_LEASED && l->on_leased_delete != NULL) {
-        l->on_leased_delete(l->ctx, l->keys[at.key].key, at.revision);
+        l->on_leased_delete(l->ctx, l->keys[at.key].key, at.revision, who);
     }
 }
 
@@ -109,7 +116,7 @@ void run_ledger_show_delete(struct run *r, struct ledger_cell at, struct ledger_
 
 void run_log_revision(struct run *r, uint64_t index, const Api__RangeResponse *all)
 {
-    const struct ledger_witness who = {"the log", "K5"};
+    const struct witness who = run_witness(WITNESS_LOG, r, 0);
     struct run_ledger *l = r->ledger;
     const Api__KeyValue *kvs[LEDGER_KEYS_MAX] = {NULL};
     l->revision++;
@@ -117,7 +124,7 @@ void run_log_revision(struct run *r, uint64_t index, const Api__RangeResponse *a
         rights_keys(&r->ledger->rights, index, l->revision, all);
     }
     for (size_t i = 0; i < all->n_kvs; i++) {
-        kvs[run_ledger_find(r, all->kvs[i], who.name).key] = all->kvs[i];
+        kvs[run_ledger_find(r, all->kvs[i], who).key] = all->kvs[i];
     }
     for (uint32_t i = 0; i < l->width; i++) {
         const struct ledger_cell at = {l->revision, i};

@@ -29,24 +29,25 @@ struct run_ledger {
     int64_t compacted; /* as the log shows; without it, the highest that a client has asked for */
     struct rights rights;
     /* Unless NULL, this is told of each delete of a leased key that anybody shows. */
-    void (*on_leased_delete)(void *ctx, struct run_key key, int64_t revision);
+    void (*on_leased_delete)(void *ctx, struct run_key key, int64_t revision, struct witness who);
     void *ctx;
 };
 
 void run_ledger_begin(struct run *r);
 uint32_t run_ledger_key(const struct run *r, struct run_key key);
-bool run_ledger_has(struct run *r, int64_t revision, const char *who); /* false once it is red */
-struct ledger_cell run_ledger_find(struct run *r, const struct Api__KeyValue *kv, const char *who);
+bool run_ledger_has(struct run *r, int64_t revision, struct witness who); /* false once it is red */
+struct ledger_cell run_ledger_find(struct run *r, const struct Api__KeyValue *kv,
+                                   struct witness who);
 /* The key is `kv` after this revision, or absent if that is NULL. */
 void run_ledger_show(struct run *r, struct ledger_cell at, const struct Api__KeyValue *kv,
-                     struct ledger_witness who);
-void run_ledger_show_delete(struct run *r, struct ledger_cell at, struct ledger_witness who);
+                     struct witness who);
+void run_ledger_show_delete(struct run *r, struct ledger_cell at, struct witness who);
 
 /* run_rights.c */
 struct caller run_root(const struct run *r);                   /* nobody in a run without users */
 struct caller run_login(const struct run *r, struct rng *rng); /* any other user, or nobody */
 /* Fails the run unless a moment of the window gives the verdict that `who` got. */
 void run_user_judge(struct run *r, struct rights_window window, const struct rights_ask *ask,
-                    int verdict, const char *who);
+                    int verdict, struct witness who);
 
 #endif

@@ -37,15 +37,20 @@ void run_log_command(struct run *r, const struct run_command *c)
 }
 
 void run_user_judge(struct run *r, struct rights_window window, const struct rights_ask *ask,
-                    int verdict, const char *who)
+                    int verdict, struct witness who)
 {
     run_count(r, verdict == OK ? COUNT_PERMITTED : COUNT_DENIED);
     if (!rights_sometime(&r->ledger->rights, window, ask, verdict)) {
-        run_fail(r, "K9",
-                 "%s gets %s for the %s of user %" PRIu64 "; no state since entry %" PRIu64 " "
-                 "justifies that",
-                 who, err_name(verdict),
-                 ((const ProtobufCMessage *) ask->message)->descriptor->short_name,
-                 ask->caller.user, window.index);
+        const char *request = ((const ProtobufCMessage *) ask->message)->descriptor->short_name;
+        run_violate(
+            r,
+            VIOLATION("K9", violation_of_property("K9"),
+                      observed(who, "the %s of user %" PRIu64 " is %s (%s)",
+                               who.kind == WITNESS_WATCH ? "watch" : request, ask->caller.user,
+                               verdict == OK ? "permitted" : "denied", err_name(verdict)),
+                      observed(run_witness(WITNESS_LOG, r, 0),
+                               "the rights of that user (0 is nobody) demand another answer, "
+                               "in each state since entry %" PRIu64 " that the node can have used",
+                               window.index)));
     }
 }

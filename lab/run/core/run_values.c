@@ -13,6 +13,7 @@
 
 enum {
     SEEN_MAX = 1 << 22, /* values at revisions that clients are told about, in one run */
+    SHOWN_MAX = 24,     /* bytes of a wrong value */
     VALUE_SPREAD = 176, /* bytes after the number, unless the scenario has sizes of values */
 };
 
@@ -23,6 +24,7 @@ STATIC_ASSERT(SCENARIO_KEYS_MAX <= 1 << KEY_BITS && KEY_SPACES <= 8,
 void run_values_init(struct run_values *v)
 {
     *v = (struct run_values) {0};
+    arena_init(&v->sightings, 1 << 14, SIZE_MAX / 4);
     map_init(&v->seen, SEEN_MAX);
     map_init(&v->repeated, SEEN_MAX);
     buf_init(&v->texts[0], SIZE_MAX / 4);
@@ -31,6 +33,7 @@ void run_values_init(struct run_values *v)
 
 void run_values_release(struct run_values *v)
 {
+    arena_release(&v->sightings);
     map_release(&v->seen);
     map_release(&v->repeated);
     free(v->writes);
@@ -47,6 +50,9 @@ uint32_t run_keys_of(const struct run *r, uint8_t space)
     if (space == KEY_LEASED) {
         return HOLDER_KEYS * r->scenario->holders;
     }
+    if (space == KEY_DELETED) {
+        return r->world->unmanaged ? DELETED_KEYS : 0;
+    }
     if (space == KEY_LIST) {
         return (uint32_t) u64_min((keys + 1) / 2, LISTS_MAX);
     }
@@ -55,7 +61,8 @@ uint32_t run_keys_of(const struct run *r, uint8_t space)
 
 struct bytes run_key_text(char text[KEY_SIZE], struct run_key key)
 {
-    static const char *const forms[KEY_SPACES] = {"r%u", "l%u", "t%ua", "t%ub", "e%02u", "u%u"};
+    static const char *const forms[KEY_SPACES] = {"r%u", "l%u",   "t%ua", "t%ub",
+                                                  "d%u", "e%02u", "u%u"};
     int size = snprintf(text, KEY_SIZE, forms[key.space], key.number);
     return bytes_of(text, (size_t) size);
 }
@@ -122,56 +129,83 @@ uint64_t run_value_put(struct bytes value)
     return put;
 }
 
-/* The number is kept as the pointer, one more of it as 0 is none; a full map compares no more.
- * False: another one is there. */
-static bool keep_number(struct map *m, uint64_t id, uint64_t number, uint64_t *ret_had)
+struct sighting {
+    uint64_t value; /* A list is known by its hash. */
+    uint64_t put;   /* This put has made the value. */
+    int64_t revision;
+    struct witness by;
+};
+
+static struct observation describe(struct run_key key, const struct sighting *s)
 {
-    void *had = map_get(m, id);
-    if (had == NULL) {
-        ERR_IGNORE(map_put(m, id, (void *) (uintptr_t) (number + 1))); /* full: see above */
-        return true;
+    char name[KEY_SIZE];
+    (void) run_key_text(name, key);
+    if (key.space == KEY_LIST) {
+        return observed(s->by,
+                        "revision %" PRId64 " puts a list that ends with %" PRIu64
+                        " (checksum %04x) into key %s",
+                        s->revision, s->put, (uint16_t) s->value, name);
     }
-    *ret_had = (uint64_t) (uintptr_t) had - 1;
-    return *ret_had == number;
+    return observed(s->by, "revision %" PRId64 " puts value %" PRIu64 " into key %s", s->revision,
+                    s->value, name);
 }
 
 /* A value is written once, so whoever sees it sees it at one revision (K2), and what a key holds at
- * a revision is the same for everybody (K4). `put` has made the value. */
-static void saw(struct run *r, uint64_t put, struct run_key key, int64_t revision, uint64_t value)
+ * a revision is the same for everybody (K4). A full map learns no more. */
+static void saw(struct run *r, struct run_key key, const struct sighting *now)
 {
-    char text[KEY_SIZE + 1] = "";
+    struct run_values *v = r->values;
     uint64_t place = (uint64_t) key.space << KEY_BITS | key.number;
-    uint64_t by_value = hash64_mix(value, place) | UINT64_C(1) << 63;
-    uint64_t by_revision = place << REVISION_BITS ^ (uint64_t) revision;
-    uint64_t had = 0;
-    if (!keep_number(&r->values->seen, by_value, (uint64_t) revision, &had) &&
-        map_get(&r->values->repeated, put) == NULL) {
-        ERR_IGNORE((int) run_key_text(text, key).size);
-        run_fail(r, "K2",
-                 "key %s has value %" PRIu64 " at revision %" PRId64 " and had it at %" PRIu64,
-                 text, value, revision, had);
+    uint64_t by_value = hash64_mix(now->value, place) | UINT64_C(1) << 63;
+    uint64_t by_revision = place << REVISION_BITS ^ (uint64_t) now->revision;
+    const struct sighting *of_value = map_get(&v->seen, by_value);
+    const struct sighting *of_revision = map_get(&v->seen, by_revision);
+    if (of_value != NULL && of_value->revision != now->revision &&
+        map_get(&v->repeated, now->put) == NULL) {
+        run_violate(r, VIOLATION("K2",
+                                 now->by.kind == WITNESS_RETRY
+                                     ? "A retry did not get its write's first answer"
+                                     : VIOLATION_TWICE,
+                                 describe(key, of_value), describe(key, now)));
     }
-    if (!keep_number(&r->values->seen, by_revision, value, &had)) {
-        ERR_IGNORE((int) run_key_text(text, key).size);
-        run_fail(r, "K4", "key %s at revision %" PRId64 " was %" PRIu64 " and is %" PRIu64, text,
-                 revision, had, value);
+    if (of_revision != NULL && of_revision->value != now->value) {
+        run_violate(r, VIOLATION("K4", violation_of_revision(of_revision->by, now->by),
+                                 describe(key, of_revision), describe(key, now)));
+    }
+    if ((of_value == NULL || of_revision == NULL) && map_size(&v->seen) < SEEN_MAX) {
+        struct sighting *kept = arena_alloc(&v->sightings, sizeof *kept);
+        *kept = *now;
+        ERR_IGNORE(map_put(&v->seen, by_value, kept)); /* An earlier one stays. */
+        ERR_IGNORE(map_put(&v->seen, by_revision, kept));
     }
 }
 
-void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value)
+uint64_t run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value,
+                 struct witness who)
 {
     if (key.space == KEY_USER) {
-        return; /* their values are all the same */
+        return 0; /* their values are all the same */
     }
     uint64_t number =
         key.space == KEY_LIST ? hash64_bytes(1, value) | 1 : run_value_number(r, key, value);
     if (number == 0) {
-        run_fail(r, "P2", "revision %" PRId64 " has a value that nobody wrote", revision);
+        char name[KEY_SIZE];
+        (void) run_key_text(name, key);
+        run_violate(r, VIOLATION("P2", VIOLATION_INVENTED,
+                                 observed(who,
+                                          "revision %" PRId64
+                                          " puts %zu bytes into key %s, which begin with \"%.*s\"",
+                                          revision, value.size, name,
+                                          (int) u64_min(value.size, SHOWN_MAX),
+                                          value.size == 0 ? "" : (const char *) value.data),
+                                 observed((struct witness) {0}, "No client sent these bytes")));
     }
-    saw(r, run_value_put(value), key, revision, number);
+    saw(r, key, &(struct sighting) {number, run_value_put(value), revision, who});
+    return number;
 }
 
-void run_saw_number(struct run *r, struct run_key key, int64_t revision, uint64_t value)
+void run_saw_number(struct run *r, struct run_key key, int64_t revision, uint64_t value,
+                    struct witness who)
 {
-    saw(r, value, key, revision, value);
+    saw(r, key, &(struct sighting) {value, value, revision, who});
 }

@@ -14,12 +14,23 @@ enum {
     KEY_SIZE = 16,
     STORED_KEY_SIZE = RUN_PREFIX_MAX + KEY_SIZE,
     HOLDER_KEYS = 2,
+    DELETED_KEYS = 4,
     LISTS_MAX = SCENARIO_FEW_KEYS / 2,
 };
 
 /* Keys: registers r0 r1 .., lists l0 .., pairs t0a t0b .. that transactions use, leased e00 ..,
- * u0 .. of users */
-enum key_space { KEY_REGISTER, KEY_LIST, KEY_PAIR_A, KEY_PAIR_B, KEY_LEASED, KEY_USER, KEY_SPACES };
+ * u0 .. of users. In an unmanaged store, deletes go to d0 .. instead of the registers, because one
+ * with an unknown outcome would excuse any later loss of its key. */
+enum key_space {
+    KEY_REGISTER,
+    KEY_LIST,
+    KEY_PAIR_A,
+    KEY_PAIR_B,
+    KEY_DELETED,
+    KEY_LEASED,
+    KEY_USER,
+    KEY_SPACES
+};
 
 struct run_key {
     uint8_t space; /* enum key_space */
@@ -35,10 +46,12 @@ struct run_write {
 };
 
 struct run_values {
-    uint64_t last;          /* the number of the last value that a workload has taken */
-    int64_t revision_floor; /* the highest revision in an answer to an operation of the history */
-    struct map seen;        /* from a key and its mod revision to the value, and back */
-    struct buf texts[2];    /* scratch space for run_value_text */
+    uint64_t last;           /* the number of the last value that a workload has taken */
+    int64_t revision_floor;  /* the highest revision in an answer to an operation of the history */
+    struct witness floor_by; /* who gave that answer */
+    struct arena sightings;  /* what `seen` points to */
+    struct map seen;         /* from a key and its mod revision to the value, and back */
+    struct buf texts[2];     /* scratch space for run_value_text */
 
     struct map repeated;      /* the numbers of the values that run_log_repeated has excused */
     struct run_write *writes; /* those that it may have to excuse */
@@ -59,9 +72,12 @@ uint64_t run_value_number(struct run *r, struct run_key key, struct bytes bytes)
 /* Returns the number of the put that wrote a value. */
 uint64_t run_value_put(struct bytes value);
 
-/* These fail the run if nobody wrote the value, or if somebody saw it otherwise (P2, K2, K4). */
-void run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value);
-void run_saw_number(struct run *r, struct run_key key, int64_t revision, uint64_t value);
+/* These fail the run if nobody wrote the value, or if somebody saw it otherwise (P2, K2, K4).
+ * The first returns the value's number, or the hash of a list. */
+uint64_t run_saw(struct run *r, struct run_key key, int64_t revision, struct bytes value,
+                 struct witness who);
+void run_saw_number(struct run *r, struct run_key key, int64_t revision, uint64_t value,
+                    struct witness who);
 
 /* Remembers the write for run_log_repeated. */
 void run_write_sent(struct run *r, struct run_write write);

@@ -34,8 +34,10 @@ struct run_op {
     uint64_t expected;      /* CAS: number of the value that must be there, 0: absent */
     int64_t compare;        /* APPEND: mod revision of the list that is extended */
     int64_t floor_revision; /* answered before the op began */
-    uint64_t sequence;      /* PUT asked again under its old name, after later ones; else 0 */
-    uint32_t number;        /* in the history, or NEVER_RECORDED */
+    struct witness floor_by;
+    uint64_t floor_us; /* when it began */
+    uint64_t sequence; /* PUT asked again under its old name, after later ones; else 0 */
+    uint32_t number;   /* in the history, or NEVER_RECORDED */
 };
 
 /* A client travels while it waits out the round trip to a node at another site. */
@@ -63,6 +65,8 @@ struct run_client {
     uint32_t local_node;         /* LOCAL reads: whose state was seen, and how far it was */
     uint64_t local_life;
     int64_t local_revision;
+    struct witness local_by;
+    struct witness heard; /* the end of its last call */
     uint64_t answered;    /* OK answers */
     char last[128];       /* error and text of its last answer */
     uint32_t failures;    /* calls in a row that got no answer */

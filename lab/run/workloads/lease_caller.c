@@ -50,12 +50,12 @@ void lease_caller_attach(struct run *r, struct lease_caller *c, uint32_t k, int6
 int64_t lease_caller_attached(struct run *r, struct lease_caller *c,
                               const ProtobufCMessage *response, int64_t attached[HOLDER_KEYS])
 {
-    const struct ledger_witness who = {"the answer to a lease holder", "K4"};
+    const struct witness who = c->heard;
     uint32_t k = c->key.number % HOLDER_KEYS;
     struct told told;
     told_of(response, &told);
     const struct ledger_cell at = {told.revision, run_ledger_key(r, c->key)};
-    if (!run_ledger_has(r, at.revision, who.name)) {
+    if (!run_ledger_has(r, at.revision, who)) {
         return 0;
     }
     c->mods[k] = told.succeeded ? at.revision : told.keys[0].mod;
@@ -65,7 +65,7 @@ int64_t lease_caller_attached(struct run *r, struct lease_caller *c,
         return at.revision;
     }
     if (r->world->unmanaged) { /* A script may evict a node's session, which is K2's exception. */
-        ledger_refuse_put(r->ledger->checker, c->put);
+        ledger_refuse_put(r->ledger->checker, c->put, who);
     }
     run_ledger_show(r, at, told.keys[0].kv, who);
     return at.revision;

@@ -22,6 +22,7 @@ struct lease_caller {
     uint8_t tag;               /* the tag of the open call; 0: there is none */
     struct run_key key;        /* the key that the call attaches */
     uint64_t put;              /* the number of the value that the call attaches */
+    struct witness heard;      /* the answer to its last call, which the holder enters */
 };
 
 /* Sends a request, and sets wake_us to when the holder should give up on it. */

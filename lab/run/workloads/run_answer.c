@@ -13,6 +13,7 @@
 #include "lab/run/core/run_outage.h"
 #include "lab/run/workloads/client_internal.h"
 #include "lab/support/ask.h"
+#include "proto/rpc.pb-c.h"
 
 /* Does it have the parts that were asked for? */
 static bool is_whole(const struct run_op *op, const struct told *told)
@@ -44,7 +45,7 @@ static void saw_list(struct run *r, struct run_client *c, struct run_key key,
     c->list_text[key.number] = text;
     c->list_mod[key.number] = told->mod;
     if (told->there) {
-        run_saw(r, key, told->mod, told->value);
+        (void) run_saw(r, key, told->mod, told->value, c->heard);
     }
 }
 
@@ -59,11 +60,7 @@ static struct history_value saw(struct run *r, struct run_client *c, struct run_
                            : (struct history_value){NULL, 0};
     }
     if (told->there) {
-        value = run_value_number(r, key, told->value);
-        if (value == 0) {
-            run_fail(r, "P2", "client %u read a value that nobody wrote", c->id);
-        }
-        run_saw_number(r, key, told->mod, value);
+        value = run_saw(r, key, told->mod, told->value, c->heard);
     }
     if (key.space == KEY_REGISTER) {
         c->known[key.number] = value;
@@ -79,16 +76,37 @@ static void wrote(struct run *r, struct run_client *c, int64_t revision)
         saw_list(r, c, op->key,
                  &(struct told_key){true, run_list_extended(c, text), revision, NULL});
     } else if (op->kind == SCENARIO_OP_DEL && op->key.space == KEY_LIST) {
-        saw_list(r, c, op->key, &(struct told_key){.there = false});
-    } else if (op->kind == SCENARIO_OP_DEL) {
-        c->known[op->key.number] = 0;
+        saw_list(r, c, op->key, &(struct told_key) {.there = false});
     } else if (op->kind == SCENARIO_OP_TXN) {
-        run_saw_number(r, op->key, revision, op->value);
-        run_saw_number(r, run_pair_of(op->key), revision, op->value + 1);
-    } else {
-        run_saw_number(r, op->key, revision, op->value);
-        c->known[op->key.number] = op->value;
+        run_saw_number(r, op->key, revision, op->value, c->heard);
+        run_saw_number(r, run_pair_of(op->key), revision, op->value + 1, c->heard);
+    } else if (op->kind != SCENARIO_OP_DEL) {
+        run_saw_number(r, op->key, revision, op->value, c->heard);
     }
+    if (op->key.space == KEY_REGISTER) {
+        c->known[op->key.number] = op->value; /* 0 for a delete */
+    }
+}
+
+static struct observation said_revision(struct witness who, int64_t revision)
+{
+    return observed(who, "the store is at revision %" PRId64, revision);
+}
+
+static void check_counts(struct run *r, const struct run_client *c, const struct told *told)
+{
+    const Api__RangeResponse *range = told->miscounted;
+    if (range == NULL && (told->deleted == 0 || told->deleted == 1)) {
+        return;
+    }
+    const struct observation answer =
+        range == NULL
+            ? observed(c->heard, "`deleted` is %" PRId64, told->deleted)
+            : observed(c->heard,
+                       "`count` is %" PRId64 " and `more` is %s, while `kvs` has length %zu",
+                       range->count, range->more ? "true" : "false", range->n_kvs);
+    run_violate(r, VIOLATION("K1", VIOLATION_MISCOUNT, answer,
+                             observed((struct witness) {0}, "The request named a single key")));
 }
 
 /* K7: a node does not go back before what it showed this client in this life. */
@@ -98,26 +116,34 @@ static void check_local(struct run *r, struct run_client *c, int64_t revision)
         return; /* which life answered is not known */
     }
     if (c->local_node == c->node && c->local_life == c->life && revision < c->local_revision) {
-        run_fail(r, "K7", "node %u showed client %u revision %" PRId64 " after %" PRId64, c->node,
-                 c->id, revision, c->local_revision);
+        run_violate(r, VIOLATION("K7", "A node went back to an older state without a restart",
+                                 said_revision(c->local_by, c->local_revision),
+                                 said_revision(c->heard, revision)));
     }
     c->local_node = c->node;
     c->local_life = c->life;
     c->local_revision = revision;
+    c->local_by = c->heard;
 }
 
 static void check_order(struct run *r, struct run_client *c, int64_t revision, bool changed)
 {
     int64_t floor = c->op.floor_revision;
     if (changed ? revision <= floor : revision < floor) {
-        run_fail(r, changed ? "K4" : "R9",
-                 "client %u was answered by node %u at revision %" PRId64
-                 "; before it asked, %" PRId64 " was known",
-                 c->id, c->node, revision, floor);
+        const char *what = changed ? "A write got a revision that was used already, so writes were "
+                                     "lost or nodes have diverged"
+                                   : "The store went back in time, so an answer was stale or "
+                                     "acknowledged writes were lost";
+        run_violate(r, VIOLATION(changed ? "K4" : "R9", what, said_revision(c->op.floor_by, floor),
+                                 observed(c->heard,
+                                          "%s revision %" PRId64 " (the call began at %.6f s)",
+                                          changed ? "this write makes" : "the store is at",
+                                          revision, (double) c->op.floor_us / 1e6)));
     }
     c->all->revisions += changed ? 1 : 0;
     if (revision > r->values->revision_floor) {
         r->values->revision_floor = revision;
+        r->values->floor_by = c->heard;
     }
 }
 
@@ -181,22 +207,23 @@ static void run_ledger_answer(struct run *r, const struct run_client *c, const s
 {
     const struct run_op *op = &c->op;
     struct ledger *l = r->ledger->checker;
-    char name[32];
+    const struct witness who = c->heard;
     if (l == NULL || op->kind == SCENARIO_OP_COMPACT) {
         return;
     }
-    (void) snprintf(name, sizeof name, "an answer of node %u", c->node);
-    if (!run_ledger_has(r, told->revision, name)) {
+    if (!run_ledger_has(r, told->revision, who)) {
         return;
     }
-    const struct ledger_witness who = {name, "K4"};
     const struct ledger_cell at = {told->revision, run_ledger_key(r, op->key)};
     for (uint32_t i = 0; i < told->reads; i++) { /* A transaction reads before it writes. */
         const struct Api__KeyValue *kv = told->keys[i].kv;
         uint32_t key = i == 0 ? at.key : run_ledger_key(r, run_pair_of(op->key));
-        if (kv != NULL && run_ledger_find(r, kv, name).key != key) {
-            run_fail(r, who.property, "%s shows another key than %s", name,
-                     r->ledger->keys[key].text);
+        if (kv != NULL && run_ledger_find(r, kv, who).key != key) {
+            run_violate(r, VIOLATION("K4", VIOLATION_UNFIT,
+                                     observed(who, "it shows key %.*s instead of key %s",
+                                              (int) kv->key.len,
+                                              kv->key.len == 0 ? "" : (const char *) kv->key.data,
+                                              r->ledger->keys[key].text)));
         }
         run_ledger_show(r, (struct ledger_cell){at.revision - changed, key}, kv, who);
     }
@@ -210,12 +237,12 @@ static void run_ledger_answer(struct run *r, const struct run_client *c, const s
     }
 }
 
-static void run_ledger_refuse(struct run *r, const struct run_op *op)
+static void run_ledger_refuse(struct run *r, const struct run_op *op, struct witness who)
 {
     if (r->ledger->checker != NULL && op->kind == SCENARIO_OP_DEL) {
         ledger_refuse_delete(r->ledger->checker, run_ledger_key(r, op->key));
     } else if (r->ledger->checker != NULL && run_op_writes(op)) {
-        ledger_refuse_put(r->ledger->checker, op->value);
+        ledger_refuse_put(r->ledger->checker, op->value, who);
     }
 }
 
@@ -227,6 +254,7 @@ enum op_end run_op_answer(struct run *r, struct run_client *c,
     if (!is_whole(&c->op, &told)) {
         return OP_NO_ANSWER;
     }
+    check_counts(r, c, &told);
     if (c->op.kind == SCENARIO_OP_LOCAL) {
         ERR_IGNORE((int) saw(r, c, c->op.key, &told.keys[0]).size);
         check_local(r, c, told.revision);
@@ -256,9 +284,11 @@ void run_op_end(struct run *r, struct run_client *c, uint8_t result)
     if (c->op.number != NEVER_RECORDED) {
         struct history_op *h = history_at(r->history, c->op.number);
         h->result = result;
+        h->node = c->heard.node;
+        h->serializable = c->heard.kind == WITNESS_LOCAL_READ;
         h->return_ns = run_tick_ns(c->all);
         if (result == HIST_FAIL || (result == HIST_OK && !h->ok)) {
-            run_ledger_refuse(r, &c->op);
+            run_ledger_refuse(r, &c->op, c->heard);
         }
     }
 }

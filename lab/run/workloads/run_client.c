@@ -184,6 +184,9 @@ static void choose(struct run *r, struct run_client *c)
     } else if (op->kind == SCENARIO_OP_GET && r->scenario->mix[SCENARIO_OP_APPEND] > 0 &&
                rng_chance(&c->rng, 1, 3)) {
         space = KEY_LIST;
+    } else if (run_keys_of(r, KEY_DELETED) > 0 && op->kind != SCENARIO_OP_CAS &&
+               (op->kind == SCENARIO_OP_DEL || rng_chance(&c->rng, 1, 4))) {
+        space = KEY_DELETED;
     }
     op->key.space = space;
     op->key.number =
@@ -300,6 +303,8 @@ static void call(struct run *r, struct run_client *c)
                                                                    : r->scenario->timeout_us};
     if (!call.again) { /* an earlier attempt may be answered */
         c->op.floor_revision = r->values->revision_floor;
+        c->op.floor_by = r->values->floor_by;
+        c->op.floor_us = run_now(r);
     }
     if (c->session != 0 && call.writes) {
         call.session = c->session;
@@ -395,6 +400,18 @@ static void begin_any(struct run *r, struct key_clients *all)
 
 /* Ends of calls. */
 
+static void hear(const struct run *r, struct run_client *c)
+{
+    static const uint8_t kinds[SCENARIO_OPS] = {
+        [SCENARIO_OP_PUT] = WITNESS_WRITE,    [SCENARIO_OP_GET] = WITNESS_READ,
+        [SCENARIO_OP_CAS] = WITNESS_TXN,      [SCENARIO_OP_DEL] = WITNESS_DELETE,
+        [SCENARIO_OP_APPEND] = WITNESS_TXN,   [SCENARIO_OP_TXN] = WITNESS_TXN,
+        [SCENARIO_OP_COMPACT] = WITNESS_CALL,
+    };
+    uint8_t kind = c->op.sequence != 0 ? WITNESS_RETRY : kinds[c->op.kind];
+    c->heard = run_witness(is_local(r, &c->op) ? WITNESS_LOCAL_READ : kind, r, c->node);
+}
+
 /* Ends an operation that has not been carried out, as far as the client knows. */
 static void drop_op(struct run *r, struct run_client *c)
 {
@@ -479,9 +496,8 @@ static void over_badly(struct run *r, struct run_client *c, int err, const char 
     (void) snprintf(c->last, sizeof c->last, "%s%s%s", err_name(err),
                     text == NULL || text[0] == '\0' ? "" : " ", text == NULL ? "" : text);
     if (!legal(r, c, err)) {
-        run_fail(r, "", "client %u was answered by node %u: %s; that is not a valid answer to this "
-                        "call",
-                 c->id, c->node, c->last);
+        run_violate(r, VIOLATION("", VIOLATION_UNFIT,
+                                 observed(c->heard, "%s; no fault justifies that error", c->last)));
         return;
     }
     if (c->strict && err == ERR_TIMEOUT && r->phase == PHASE_STRICT) {
@@ -523,6 +539,7 @@ static void leave(struct run *r, struct run_client *c)
     }
     log_end(r, c, c->abandoned ? CALL_ABANDONED : CALL_TIMED_OUT);
     r->world->ops->cancel(r->world, c->id);
+    hear(r, c);
     over_badly(r, c, ERR_TIMEOUT, c->abandoned ? "abandoned" : "");
 }
 
@@ -539,6 +556,7 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
     struct run_client *c = &((struct key_clients *) w)->at[index];
     ASSERT(c->state == CLIENT_WAITS);
     c->node = answer->node != 0 ? answer->node : c->node;
+    hear(r, c);
     if (answer->err == ERR_COMPACTED && c->op.kind == SCENARIO_OP_COMPACT) {
         log_end(r, c, CALL_ANSWERED);
         over_well(r, c); /* somebody else did, that far or further */
@@ -569,9 +587,8 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
         }
         break;
     default:
-        run_fail(r, "", "node %u answered client %u with a reply that does not match its call",
-                 c->node,
-                 c->id);
+        run_violate(r, VIOLATION("", VIOLATION_UNFIT,
+                                 observed(c->heard, "its parts are not the requested ones")));
         break;
     }
 }
@@ -676,10 +693,16 @@ static void check_revisions(struct run *r, const struct key_clients *all)
     if (r->scenario->answers_us != 0 && r->scenario->holders + r->scenario->users == 0 &&
         r->scenario->options[OPTION_FLOOD] == 0 && all->revisions > 0 &&
         (made < all->revisions || made > all->revisions + unknown)) {
-        run_fail(r, "K2",
-                 "%" PRId64 " writes made %" PRId64 " revisions; %" PRId64
-                 " more had an unknown outcome",
-                 all->revisions, made, unknown);
+        run_violate(r,
+                    VIOLATION("K2",
+                              made < all->revisions ? "An acknowledged write was lost"
+                                                    : "The store made more changes than requested",
+                              observed(r->values->floor_by,
+                                       "%" PRId64 " writes have made a revision", made),
+                              observed((struct witness) {0},
+                                       "Clients had %" PRId64 " writes acknowledged, and %" PRId64
+                                       " more had an unknown outcome",
+                                       all->revisions, unknown)));
     }
 }
 

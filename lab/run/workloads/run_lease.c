@@ -34,6 +34,7 @@ struct run_lease {
     uint64_t renewed_well_us;      /* run_well_us when its last renewal was answered (K12) */
     bool in_doubt;                 /* a renewal had no answer, and may be applied at any time */
     uint64_t ended_us;             /* when its end showed first; 0: not yet */
+    struct witness renewed_by, ended_by;
 };
 
 struct run_holder {
@@ -84,18 +85,27 @@ static bool step(struct workload *w, uint32_t node, const struct scenario_step *
 
 /* What must hold. */
 
+/* Fails the run because something contradicts the last renewal of the lease. */
+#define BREAKS_RENEWAL(r, l, property, what, ...)                                                  \
+    run_violate(r, VIOLATION(property, what, said_renewal(l), observed(__VA_ARGS__)))
+
+static struct observation said_renewal(const struct run_lease *l)
+{
+    return observed(l->renewed_by, "lease %" PRId64 " is granted or renewed for %" PRId64 " s",
+                    l->id, l->ttl);
+}
+
 static void judge(struct run *r, const struct run_lease *l)
 {
     if (l->ended_us != 0 && l->ended_us + ROUNDING_US < l->promised_us) {
-        run_fail(r, "K6",
-                 "lease %" PRId64 " of %" PRId64 " s or its key ended %" PRIu64 " us early", l->id,
-                 l->ttl, l->promised_us - l->ended_us);
+        BREAKS_RENEWAL(r, l, "K6", "A lease ended before its TTL had passed", l->ended_by,
+                       "the lease or its key is gone, %s early even by the fastest clock",
+                       run_time(l->promised_us - l->ended_us).text);
     } else if (l->ended_us != 0 && l->promised_us != 0 &&
                l->ended_us + ROUNDING_US < l->spared_us) {
-        run_fail(r, "K11",
-                 "lease %" PRId64 " of %" PRId64 " s or its key ended %" PRIu64
-                 " us before its TTL had passed since an outage",
-                 l->id, l->ttl, l->spared_us - l->ended_us);
+        BREAKS_RENEWAL(r, l, "K11", "A lease did not get a whole TTL after the quorum was back",
+                       l->ended_by, "the lease or its key is gone, %s early",
+                       run_time(l->spared_us - l->ended_us).text);
     }
 }
 
@@ -117,30 +127,30 @@ static void judge_survival(struct run *r, const struct run_holder *h)
     const struct run_lease *l = &h->lease;
     uint64_t bound_us = 2 * (uint64_t) l->ttl * SECOND_US + run_elections(r, EXPIRY_ELECTIONS);
     if (!l->in_doubt && h->sent_well_us > l->renewed_well_us + bound_us) {
-        run_fail(r, "K12",
-                 "lease %" PRId64 " of %" PRId64 " s still exists although the cluster has been "
-                 "healthy for %" PRIu64 " us since its renewal",
-                 l->id, l->ttl, h->sent_well_us - l->renewed_well_us);
+        BREAKS_RENEWAL(r, l, "K12", "A lease that nobody renews does not expire", h->caller.heard,
+                       "the lease still exists, although the cluster was healthy for %s in between",
+                       run_time(h->sent_well_us - l->renewed_well_us).text);
     }
 }
 
-static void ended(struct run *r, struct run_holder *h)
+static void ended(struct run *r, struct run_holder *h, struct witness who)
 {
     struct run_lease *l = &h->lease;
     if (l->ended_us == 0) {
         l->ended_us = fastest_us(h->all);
+        l->ended_by = who;
         r->result->counts[COUNT_EXPIRED] += l->promised_us != 0 ? 1 : 0;
         judge(r, l);
     }
 }
 
-static void on_key_missing(void *ctx, struct run_key key, int64_t revision)
+static void on_key_missing(void *ctx, struct run_key key, int64_t revision, struct witness who)
 {
     struct lease_holders *all = ctx;
     struct run_holder *h = &all->at[key.number / HOLDER_KEYS];
     int64_t attached = h->lease.attached[key.number % HOLDER_KEYS];
     if (attached != 0 && revision > attached) {
-        ended(all->workload.run, h);
+        ended(all->workload.run, h, who);
     }
 }
 
@@ -149,13 +159,18 @@ static void take_ttl(struct run *r, struct run_holder *h, int64_t ttl)
 {
     struct run_lease *l = &h->lease;
     if (ttl == 0) {
-        ended(r, h);
+        ended(r, h, h->caller.heard);
         *l = (struct run_lease){.id = l->id};
-    } else if (ttl != l->ttl || (l->ended_us != 0 && l->ended_us < h->sent_us)) {
-        run_fail(r, "K6", "lease %" PRId64 " %s", l->id,
-                 ttl != l->ttl ? "has a different TTL than was granted" : "outlives its key");
+    } else if (ttl != l->ttl) {
+        BREAKS_RENEWAL(r, l, "K6", "A lease has a different TTL than was granted", h->caller.heard,
+                       "its TTL is %" PRId64 " s", ttl);
+    } else if (l->ended_us != 0 && l->ended_us < h->sent_us) {
+        run_violate(r, VIOLATION("K6", "A key was deleted although its lease lives",
+                                 observed(l->ended_by, "a key of lease %" PRId64 " is gone", l->id),
+                                 observed(h->caller.heard, "the lease still exists")));
     } else if (h->caller.tag != TAG_LEASE_TTL) {
         l->promised_us = h->sent_us + (uint64_t) ttl * SECOND_US;
+        l->renewed_by = h->caller.heard;
         l->renewed_well_us = run_well_us(r);
         run_count(r, COUNT_RENEWED);
         judge(r, l);
@@ -178,10 +193,14 @@ static void take_remains(struct run *r, struct run_holder *h, size_t count)
         h->done = h->caller.tag == TAG_RANGE;
         h->none_listed = true;
     } else if (h->overdue) {
-        run_fail(r, "K6", "%zu %s still there although the cluster has been healthy for "
-                          "%" PRIu64 " us",
-                 count, h->caller.tag == TAG_RANGE ? "leased keys are" : "leases are",
-                 run_leases_bound_us(r));
+        run_violate(
+            r,
+            VIOLATION("K6", "A lease that nobody renews does not expire with its keys",
+                      observed((struct witness) {0},
+                               "Since %.6f s, the cluster was healthy and nobody renewed a lease",
+                               (double) r->phase_us / 1e6),
+                      observed(h->caller.heard, "%zu %s are still there", count,
+                               h->caller.tag == TAG_RANGE ? "leased keys" : "leases")));
     }
 }
 
@@ -191,7 +210,7 @@ static void take_attach(struct run *r, struct run_holder *h, const ProtobufCMess
 {
     int64_t revision = lease_caller_attached(r, &h->caller, response, h->lease.attached);
     if (h->caller.mods[h->caller.key.number % HOLDER_KEYS] == 0) {
-        on_key_missing(h->all, h->caller.key, revision);
+        on_key_missing(h->all, h->caller.key, revision, h->caller.heard);
     }
 }
 
@@ -206,8 +225,10 @@ static void take_time_to_live(struct run *r, struct run_holder *h,
     uint64_t end_us = fastest_us(h->all) + (uint64_t) (response->ttl + 1) * SECOND_US;
     bool too_little = end_us + ROUNDING_US < h->lease.promised_us || response->n_keys < attached;
     if (response->ttl > response->grantedttl || (response->ttl >= 0 && too_little)) {
-        run_fail(r, "K6", "lease %" PRId64 " has %" PRId64 " of %" PRId64 " s, and %zu of %zu keys",
-                 h->lease.id, response->ttl, response->grantedttl, response->n_keys, attached);
+        BREAKS_RENEWAL(r, &h->lease, "K6", "A lease shows a wrong remaining time, or lacks a key",
+                       h->caller.heard,
+                       "it has %" PRId64 " of %" PRId64 " s left, and %zu of its %zu keys",
+                       response->ttl, response->grantedttl, response->n_keys, attached);
     }
     take_ttl(r, h, response->grantedttl);
 }
@@ -260,6 +281,7 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
 {
     struct run *r = w->run;
     struct run_holder *h = &((struct lease_holders *) w)->at[index];
+    h->caller.heard = run_witness(WITNESS_LEASE, r, answer->node);
     judge_renewal(r, h, answer->err);
     if (answer->err == OK) {
         take_response(r, h, answer->response);
@@ -268,8 +290,11 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
     } else if (!run_unavailable(answer->err) && answer->err != ERR_SESSION_EXPIRED &&
                (answer->err != ERR_NO_SPACE_QUOTA ||
                 (h->caller.tag != TAG_LEASE_GRANT && h->caller.tag != TAG_TXN))) {
-        run_fail(r, "K6", "node %u answers a call about lease %" PRId64 " with %s %s", answer->node,
-                 h->lease.id, err_name(answer->err), answer->text == NULL ? "" : answer->text);
+        run_violate(r, VIOLATION("K6", VIOLATION_UNFIT,
+                                 observed(h->caller.heard,
+                                          "%s %s; no fault justifies that error for lease %" PRId64,
+                                          err_name(answer->err),
+                                          answer->text == NULL ? "" : answer->text, h->lease.id)));
     } else if (h->caller.tag == TAG_LEASE_GRANT || h->caller.tag == TAG_LEASE_REVOKE) {
         h->lease = (struct run_lease){0};
     } else if (h->caller.tag == TAG_LEASE_RENEW) {

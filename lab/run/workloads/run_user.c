@@ -47,7 +47,8 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
     if (rights_is_refusal(err)
             ? !u->call.again
             : !run_unavailable(err) && err != ERR_SESSION_EXPIRED && err != ERR_NO_SPACE_QUOTA) {
-        run_user_judge(r, window, &u->ask, rights_is_refusal(err) ? err : OK, "a client");
+        run_user_judge(r, window, &u->ask, rights_is_refusal(err) ? err : OK,
+                       run_witness(WITNESS_CALL, r, answer->node));
     }
     u->waits = false;
     u->wake_us = run_now(r) + rng_between(&u->rng, 1, r->scenario->options[OPTION_ELECTION] / 4);

@@ -7,7 +7,6 @@
  * Responses only change what a client knows. It acts in its next turn.
  */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "lab/run/workloads/run_watcher.h"
 #include "lab/run/workloads/workload.h"
@@ -48,8 +47,8 @@ static void judge(struct run *r, const struct run_stream *s, const struct run_wa
     int64_t revision = count > 0 ? response->events[count - 1]->kv->mod_revision : 0;
     bool begins = response->created && !w->cancels; /* else the node need not have judged it */
     if (refusal != OK || (r->scenario->users > 0 && (count > 0 || begins))) {
-        run_user_judge(r, (struct rights_window){w->since, revision, INT64_MAX}, &ask, refusal,
-                       w->name);
+        run_user_judge(r, (struct rights_window) {w->since, revision, INT64_MAX}, &ask, refusal,
+                       run_watcher_witness(r, w, WITNESS_WATCH));
     }
 }
 
@@ -83,9 +82,11 @@ static void watched(struct workload *all, uint32_t stream, const Api__WatchRespo
         }
     }
     if (!expected) {
-        run_fail(r, "K5", "stream %u gets a response for watcher %" PRId64 ", which it does not "
-                          "have",
-                 stream, response->watch_id);
+        run_violate(r, VIOLATION("K5", "A node serves a watcher that does not exist",
+                                 observed(run_witness(WITNESS_WATCH, r, s->node),
+                                          "it is for watcher %" PRId64
+                                          ", which stream %u does not have",
+                                          response->watch_id, stream)));
     }
 }
 
@@ -156,8 +157,9 @@ static void create(struct run *r, struct run_stream *s, struct run_watcher *w)
 {
     w->id = ++s->ids;
     w->since = r->scenario->users > 0 ? r->world->ops->applied(r->world, s->node) : 0;
-    (void) snprintf(w->name, sizeof w->name, "watcher %" PRId64 " of stream %u on node %u", w->id,
-                    s->number, s->node);
+    w->name = (struct witness) {.node = (uint8_t) s->node,
+                                .stream = (uint8_t) s->number,
+                                .watcher = (uint32_t) w->id};
     run_watcher_create(r, w, s->number, rng_chance(&s->rng, 1, 2));
 }
 
@@ -241,7 +243,7 @@ static bool drained(struct workload *all, bool late)
             late && !w->cancels ? run_watcher_owed(r, w) : (struct ledger_cell){0};
         if (owed.revision != 0) { /* The ledger names the missing event. */
             ledger_exclude(r->ledger->checker, w->deeds, owed, owed.revision + 1,
-                           (struct ledger_witness){w->name, "K5"});
+                           run_watcher_witness(r, w, WITNESS_WAITING));
         }
         (void) run_watcher_require(r, w, !late,
                                    w->cancels ? "is not canceled" : "does not catch up");

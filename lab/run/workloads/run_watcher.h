@@ -18,7 +18,7 @@ struct run_watcher {
     uint8_t state; /* enum watcher_state */
     bool cancels;
     int64_t id;
-    char name[80];
+    struct witness name; /* Its owner sets the node, the stream and the number. */
     struct bytes key, end;
     bool covers[LEDGER_KEYS_MAX];
     uint8_t deeds; /* that pass its filter */
@@ -27,6 +27,11 @@ struct run_watcher {
     int64_t start;  /* the revision that it has asked for last */
     /* It knows all before this cell. With revision 0, it starts where its node is. */
     struct ledger_cell next;
+    /* These serve only the verdict: what has moved it last and to where, and what it takes now. */
+    struct witness moved_by;
+    struct ledger_cell moved_to;
+    const struct Api__WatchResponse *response;
+    const struct Api__Event *event;
 };
 
 /* Asks for the watcher on an open stream, from where it is now. */
@@ -39,6 +44,10 @@ void run_watcher_take(struct run *r, struct run_watcher *w,
 
 /* Returns a cell whose event the watcher has yet to get, or one of revision 0. */
 struct ledger_cell run_watcher_owed(const struct run *r, const struct run_watcher *w);
+
+/* Returns the watcher as the witness of what it gets now. */
+struct witness run_watcher_witness(const struct run *r, const struct run_watcher *w,
+                                   enum witness_kind kind);
 
 /* Fails the run unless the condition holds. Returns false once the run is red. */
 bool run_watcher_require(struct run *r, const struct run_watcher *w, bool holds,

@@ -101,7 +101,7 @@ def in_background(function: Callable[..., None], *arguments: Any) -> None:
 
 
 class RefusalError(Exception):
-    """Ends a call with the gRPC status in its argument."""
+    """Ends a call with the gRPC status in its first argument, and the message in its second, if any."""
 
 
 class Stream:
@@ -178,7 +178,7 @@ class Proxy:
                     in_background(self._answer, streams[number], decode(payload[5:]))
 
     def _answer(self, stream: Stream, request: Message) -> None:
-        status = 0
+        status, texts = 0, []
         try:
             if stream.path.endswith("/Watch"):
                 responses = self.watch(request)
@@ -190,5 +190,6 @@ class Proxy:
                     return
                 stream.send(DATA, 0, message(encode(response)))
         except RefusalError as refusal:
-            status = refusal.args[0]
-        stream.send(HEADERS, END_HEADERS | END_STREAM, header(b"grpc-status", b"%d" % status))
+            status, *texts = refusal.args
+        said = b"".join(header(b"grpc-message", text) for text in texts)
+        stream.send(HEADERS, END_HEADERS | END_STREAM, header(b"grpc-status", b"%d" % status) + said)
