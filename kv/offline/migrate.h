@@ -1,6 +1,6 @@
 /*
  * migrate.h - turns the data directories of a stopped cluster of Synod 0.1.0 into a snapshot file
- * (docs/reference/older-releases.md). It changes nothing in them.
+ * (docs/reference/upgrade-notes.md). It changes nothing in them.
  *
  * The file holds the newest state of any node, and the committed entries that follow it in the
  * logs. migrate_slot.h says which entries those are. All functions block.

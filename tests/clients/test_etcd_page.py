@@ -14,7 +14,7 @@ from synod_cluster import ROOT, Skip
 for name in "etcd", "etcdctl", "etcdutl":
     etcd_program(name)
 os.environ["PATH"] = f"{BUILT}:{os.environ['PATH']}"
-SAVE, RESTORE, VERIFY, DIGEST, RESTORE_IN_PLACE, COMPARE, BACK = blocks("docs/guide/moving-from-etcd.md")
+SAVE, RESTORE, VERIFY, DIGEST, RESTORE_IN_PLACE, COMPARE, BACK = blocks("docs/guide/moving-from-etcd.md")[1:]
 # Where each call of etcd's API is tested.
 CALLS_BY_TEST = {
     "clients/go/differ": "KV.Range KV.RangeStream KV.Put KV.DeleteRange KV.Txn KV.Compact Lease.LeaseGrant "

@@ -15,7 +15,7 @@ test_client = on_each_engine("python3", "python/client.py", PYTHONPATH=out)
 
 
 def test_the_example_of_the_guide():
-    (program,), (printed,) = (blocks("docs/guide/client-libraries.md", kind) for kind in ("python", "text"))
+    (program,), (printed,) = (blocks("docs/guide/recipes.md", kind) for kind in ("python", "text"))
     with three_nodes("raft") as c:
         assert printed == subprocess.check_output(["python3", "-c", program, c[1].endpoint], text=True,
                                                   env={**os.environ, "PYTHONPATH": out}, timeout=4 * PATIENCE)

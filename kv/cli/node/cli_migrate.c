@@ -1,6 +1,6 @@
 /*
  * cli_migrate.c - migrate: a backup from the data directories of Synod 0.1.0
- * (docs/reference/older-releases.md).
+ * (docs/reference/upgrade-notes.md).
  */
 #include <dirent.h>
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 package api
 
-// Differences of docs/guide/etcd.md that no other test shows.
+// Differences of docs/reference/etcd-differences.md that no other test shows.
 
 import (
 	"testing"

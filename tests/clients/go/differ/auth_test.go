@@ -131,7 +131,7 @@ func (g *guarded) as(user, method string, request proto.Message) (answers [2]ans
 	return answers
 }
 
-// differsOnPurpose has the differences of docs/reference/etcd-security.md.
+// differsOnPurpose has the differences of docs/reference/etcd-differences.md.
 func differsOnPurpose(method string, request proto.Message, ours, theirs answer) bool {
 	noLogin := func(a answer) bool {
 		return a.equal(answer{err: rpctypes.ErrGRPCUserEmpty}) || a.equal(answer{err: rpctypes.ErrGRPCInvalidAuthToken})

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The differences that docs/guide/etcd.md explains. A sequence must meet each, so none outlives its cause.
+// The differences that docs/reference/etcd-differences.md explains. A sequence must meet each, so none outlives its cause.
 const (
 	putAndOpenDelete   = "explained: a put, and a delete from a key on that covers it"
 	putAndNestedDelete = "explained: a nested put, and a later nested delete that covers it"

@@ -1,0 +1,41 @@
+# run-tests: long
+"""Runs the guide's examples for a local cluster, in a network of their own, and compares what they print."""
+
+import pytest
+
+from console import blocks, machine, runner
+
+START, BREAK = blocks("docs/guide/local-cluster.md")
+SHELL = ("unshare", "--map-root-user", "--net", "sh", "-c", "ip link set lo up && exec bash")
+
+
+@pytest.fixture
+def run(tmp_path):
+    with machine(tmp_path / "you", SHELL) as shell:
+        run_block = runner(tmp_path, lambda _: shell)
+        try:
+            run_block(START)
+            yield run_block
+        finally:
+            run_block("you$ for file in */cluster.yaml; do synod cluster down --dir ${file%/*}; done\n")
+
+
+@pytest.mark.needs("curl")
+def test_the_pages_that_use_a_local_cluster(run):
+    for page in (
+        "docs/guide/command-line.md",
+        "docs/guide/disks.md",
+        "docs/guide/guarantees.md",
+        "docs/guide/limits.md",
+        "docs/guide/monitoring.md",
+        "docs/guide/networks.md",
+    ):
+        run("".join(blocks(page)))
+    run(BREAK)
+
+
+@pytest.mark.needs("etcdctl")
+def test_the_first_steps_of_a_user_of_etcd(run):
+    run(blocks("docs/guide/etcd.md")[0])
+    run("you$ synod snapshot save --format etcd etcd.db\n")
+    run(blocks("docs/guide/moving-from-etcd.md")[0])
