@@ -128,7 +128,7 @@ help:
 	@echo 'make bench BASE=COMMIT  also measure that commit, and name the rows that became worse'
 	@echo 'make benches            build the microbenchmarks: build/release/tests/bench/*'
 	@echo 'make soak               run randomised tests with new seeds, then real processes, for SECONDS=600 each'
-	@echo 'make compare [ALL=1]    compare the engines; TRIALS=$(TRIALS) NODES=3|5 REAL=1 (processes, also with STORE=leveldb) ALL=1 (every script): build/compare.html'
+	@echo 'make compare [ALL=1]    compare the engines; TRIALS=$(TRIALS) NODES=3|5 REAL=1 (processes, also with STORE=leveldb) CLASSIC=1 (no extensions) ALL=1 (every script): build/compare.html'
 	@echo 'make figures            reproduce published experiments: build/figures.html'
 	@echo 'make playground         build the browser playground: build/playground.html'
 	@echo 'make mutants            break one rule at a time, and check that the simulator finds it'

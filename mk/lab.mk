@@ -45,13 +45,14 @@ $(OUT)/commit: FORCE
 	@commit='$(COMMIT)'; $(call write_if_changed,echo "$$commit")
 
 # The standard situations, or ALL scripts, on every engine. Real processes run in real time.
-TRIALS ?= $(if $(ON_PROCESSES),1,$(if $(ALL),6,20))
+TRIALS ?= $(if $(ON_PROCESSES),$(if $(ALL),1,2),$(if $(ALL),6,20))
 ON_PROCESSES = $(filter-out 0,$(REAL))
 compare:
 	$(if $(STORE),$(if $(ON_PROCESSES),,$(error STORE needs real processes: add REAL=1)))
 	@scripts/install-deps $(if $(ON_PROCESSES),,--only Chart.js)
-	@$(SUBMAKE) all
+	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim $(if $(ON_PROCESSES),$(BIN)/synod $(SHIM))
 	@$(BIN)/synod-sim compare $(if $(ALL),,--situations) --trials $(TRIALS) --output $(BIN)/compare \
+	  $(if $(filter-out 0,$(call typed,CLASSIC)),--classic) \
 	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real) $(if $(STORE),--store '$(STORE)')
 
 # Side by side with etcd. scripts/bench --help says how to choose single rows.

@@ -18,6 +18,7 @@
 #include "lab/compare/pool.h"
 #include "lab/compare/situation.h"
 #include "lab/real/etcd/etcd.h"
+#include "lab/scenario/classic.h"
 #include "lab/scenario/resize.h"
 
 enum {
@@ -25,7 +26,8 @@ enum {
     FIGURES_MAX = 32,
     PAGE_COLUMNS = 160, /* a file or a pipe is not cut to a terminal's width */
     RUN_MS = 10,        /* of a core for each second that a script simulates, more or less */
-    REAL_START_S = 10,  /* processes come up, and are judged */
+    CALL_US = 35,       /* and for each call of its rate */
+    REAL_START_S = 2,   /* processes come up, and are judged */
 };
 
 #define TRIALS_SIM 20
@@ -60,6 +62,8 @@ static const struct cmd_flag compare_flags[] = {
     CMD_STORE,
     {"netns", .help = "with --real: cut links with network namespaces (needs root)"},
     {"situations", .help = "run the standard situations and print one screen (make compare)"},
+    {"classic", .help = "turn off Synod's extensions to the papers; safety is checked, but "
+                        "`expect` lines are not"},
     {"list", .help = "list the scripts with their descriptions, and exit"},
     {0},
 };
@@ -138,7 +142,8 @@ static int write_comparison(const struct comparison *c, const struct cmd_args *a
     if (f == NULL || ferror(f) != 0 || fclose(f) != 0) {
         return cmd_unwritten(error, files->csv);
     }
-    (void) printf("\nwrote %s, %s, %s\n", files->result.html, files->result.json, files->csv);
+    (void) printf("%swrote %s, %s, %s\n", situation_is_standard(c->options) ? "" : "\n",
+                  files->result.html, files->result.json, files->csv);
     return OK;
 }
 
@@ -153,6 +158,9 @@ static int parse_engines(const struct cmd_args *args, struct compare_options *o,
     }
     if (err == OK && o->etcd == NULL && cmd_given(args, "etcd")) {
         return cmd_wrong(error, "--etcd needs etcd among the engines: add --real -e raft,etcd");
+    }
+    if (o->etcd != NULL && o->classic) {
+        return cmd_wrong(error, "--classic applies only to Synod's engines; leave out etcd");
     }
     if (o->etcd != NULL && etcd_version(o->etcd, o->etcd_version, error) != OK) {
         return cmd_wrong(error, "; give the path of etcd's server with --etcd FILE");
@@ -173,6 +181,7 @@ static int parse_compare(const struct cmd_args *args, struct compare_options *o,
                          args->cli.words[0]);
     }
     o->brief = cmd_given(args, "situations");
+    o->classic = cmd_given(args, "classic");
     o->seed_set = cmd_given(args, "seed");
     o->store = cmd_text(args, "store");
     o->netns = cmd_given(args, "netns");
@@ -184,19 +193,50 @@ static int parse_compare(const struct cmd_args *args, struct compare_options *o,
     return err != OK ? err : parse_engines(args, o, error);
 }
 
-/* Says how long it will take, about. */
+/* Says on which engines real processes will skip a script, and returns how many those are. */
+static uint32_t announce_skips(const struct compare_options *o, const struct compare_script *script)
+{
+    uint32_t count = 0;
+    struct buf why;
+    buf_init(&why, PATH_MAX);
+    for (uint32_t e = 0; e < o->engines_count && o->run.real; e++) {
+        size_t first_size = why.size;
+        if (compare_skips(o, script, o->engines[e], &why)) {
+            (void) fprintf(stderr, "%s%s %s", count == 0 ? script->name : ",",
+                           count == 0 ? " will be skipped on" : "", engine_name(o->engines[e]));
+            why.size = count++ == 0 ? why.size : first_size;
+        }
+    }
+    if (count > 0) {
+        (void) fprintf(stderr, ": %.*s\n", (int) why.size, (const char *) why.data);
+    }
+    buf_release(&why);
+    return count;
+}
+
+/* Says what will be run, and about how long it will take. */
 static void announce(const struct compare_options *o)
 {
-    uint64_t runs = (uint64_t) o->scripts_count * o->engines_count * o->run.trials;
+    uint64_t runs = 0;
     double seconds = 0;
     for (uint32_t i = 0; i < o->scripts_count; i++) {
         double length = (double) o->scripts[i].scenario.length_us / 1e6;
-        seconds += o->run.real ? length + REAL_START_S : length * RUN_MS / 1000 / o->run.workers;
+        double cpu = length * (RUN_MS / 1e3 + o->scripts[i].scenario.rate * (CALL_US / 1e6));
+        uint32_t count = (o->engines_count - announce_skips(o, &o->scripts[i])) * o->run.trials;
+        runs += count;
+        seconds += count * (o->run.real ? length + REAL_START_S : cpu / o->run.workers);
+    }
+    if (o->classic || (o->brief && !o->run.real)) {
+        struct table t;
+        table_init(&t, o->classic ? CLASSIC_TEXT
+                                  : "`make compare` also takes REAL=1 (real processes), CLASSIC=1 "
+                                    "(no extensions to the papers) and ALL=1 (more situations).");
+        table_text(&t, stderr, cmd_columns(), false);
+        table_release(&t);
     }
     if (o->etcd != NULL) {
         (void) fprintf(stderr, "%s is etcd %s\n", o->etcd, o->etcd_version);
     }
-    seconds *= o->engines_count * o->run.trials;
     (void) fprintf(stderr, "%llu run%s, about %.0f %s on an idle machine\n",
                    (unsigned long long) runs, runs == 1 ? "" : "s",
                    seconds < 90 ? seconds + 1 : seconds / 60, seconds < 90 ? "s" : "min");
@@ -211,6 +251,10 @@ static int finish_compare(const struct comparison *c, const struct cmd_args *arg
         compare_text(c, stdout, terminal ? cmd_columns() : PAGE_COLUMNS, terminal);
     }
     int result = cmd_given(args, "no-output") ? OK : write_comparison(c, args, files, error);
+    if (terminal && situation_is_standard(c->options) && !cmd_given(args, "quiet") &&
+        c->wrong + c->skipped == 0 && !c->stopped) {
+        return result; /* The summary has said that all runs passed. */
+    }
     (void) printf("%u of %u cells as expected", cells - c->skipped - c->wrong, cells);
     if (c->skipped > 0) {
         (void) printf(", %u skipped", c->skipped);
@@ -272,7 +316,7 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
     int result = parse_compare(args, &options, error);
     if (result == OK && cmd_given(args, "situations")) {
         const char *names[COMPARE_SCRIPTS_MAX];
-        uint32_t wanted = situation_scripts(names);
+        uint32_t wanted = situation_scripts(&options, names);
         result = library_load((char *const *) names, wanted, &scripts, &count, error);
     } else if (result == OK) {
         result = library_load(args->cli.words, args->cli.words_count, &scripts, &count, error);
@@ -284,6 +328,9 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
     } else if (result == OK) {
         for (uint32_t i = 0; i < count; i++) {
             resize(&scripts[i], args);
+            if (options.classic) {
+                scenario_make_classic(&scripts[i].scenario);
+            }
         }
         options.scripts = scripts;
         options.scripts_count = count;
@@ -301,7 +348,8 @@ const struct cmd cmd_compare = {
         "Runs fault scripts on every engine with the same seeds, clients, log and disks,\n"
         "and checks each run. Prints which engine wins and by how much, then the effect\n"
         "on clients and the cost. Also writes the results as HTML, JSON and CSV. SCRIPT\n"
-        "is a file or a name from --list; by default, all built-in scripts are run.\n",
+        "is a file or a name from --list; by default, all built-in scripts are run, and\n"
+        "only a summary is printed.\n",
     .notes = "  synod-sim compare isolate-leader --trials 200\n"
              "  synod-sim compare --real crash-leader isolate-leader\n"
              "\n"

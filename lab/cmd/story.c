@@ -103,7 +103,7 @@ static void print_downtime(const struct story *story, const struct run_result *r
         (void) fprintf(out,
                        "  note       clients spent most of a fault waiting at an unreachable node;"
                        "\n             try %s in the line `clients`\n",
-                       story->scenario->sticky == SWITCH_ON ? "a shorter `timeout`"
+                       story->scenario->sticky >= SWITCH_ON ? "a shorter `timeout`"
                                                             : "`sticky on`");
     }
 }

@@ -6,11 +6,14 @@
 #include <math.h>
 #include <string.h>
 
-enum { TEXT_MAX = 1 << 17 };
+#include "base/text/text.h"
+#include "lab/scenario/classic.h"
+
+enum { TEXT_MAX = 1 << 17, SCREEN_COLUMNS = 80 };
 
 #define EXTENSIONS                                                                                 \
     "Synod's engines extend the papers: Raft as published, for one, stays down if only a node "    \
-    "with a stale log reaches a quorum."
+    "with a stale log reaches a quorum. `make compare CLASSIC=1` turns the extensions off."
 
 /* ---- Safety ---- */
 
@@ -103,6 +106,35 @@ static void say_safety(const struct comparison *c, struct buf *out)
     }
 }
 
+/* Says it in one line if all is well. */
+static void say_passed(const struct comparison *c, struct buf *out)
+{
+    const struct safety s = safety_of(c);
+    char checked[TABLE_NUMBER_MAX];
+    table_number(s.checked, checked);
+    if (c->wrong > 0 || c->stopped || s.checked == 0 || s.lost > 0) {
+        say_safety(c, out);
+    } else {
+        text_add(out, "All %s runs passed: no lost write or stale read.", checked);
+    }
+}
+
+/* Says whether the faults of the summary have met their whole load. */
+static void say_unsent(const struct comparison *c, struct buf *out)
+{
+    struct situation list[SITUATIONS_MAX];
+    uint32_t count = situation_list(c->options, list);
+    double unsent = 0;
+    for (const struct situation *s = list; s < list + count && s->kind <= SITUATION_REGIONS; s++) {
+        bool first = s == list || s[-1].script != s->script;
+        for (uint32_t e = 0; e < c->options->engines_count && first; e++) {
+            const struct compare_cell *cell = compare_cell(c, s->script, e);
+            unsent += fmax(compare_mean(c, cell, MEASURE_UNSENT) * cell->count, 0);
+        }
+    }
+    text_add(out, " Calls with no free client: %.0f.", unsent);
+}
+
 /* ---- How to read the numbers ---- */
 
 enum note { NOTE_STRANDED, NOTE_STICKY_STRANDED, NOTE_PROBED, NOTE_ESTIMATED, NOTES };
@@ -121,7 +153,7 @@ static const char *const NOTE_TEXTS[NOTES] = {
 
 static bool note_applies(const struct comparison *c, uint32_t script, enum note note)
 {
-    bool sticky = c->options->scripts[script].scenario.sticky == SWITCH_ON;
+    bool sticky = c->options->scripts[script].scenario.sticky >= SWITCH_ON;
     uint32_t trials[NOTES] = {0};
     for (uint32_t e = 0; e < c->options->engines_count; e++) {
         const struct compare_cell *cell = compare_cell(c, script, e);
@@ -147,30 +179,21 @@ static bool say_note(const struct comparison *c, enum note note, struct buf *out
 
 /* ---- The table ---- */
 
-/* One trial without a value leaves the cell without one. */
-static double mean_of(const struct comparison *c, const struct compare_cell *cell, uint32_t measure)
-{
-    double sum = 0;
-    for (uint32_t i = 0; i < cell->count; i++) {
-        sum += compare_trial(c, cell, i)->values[measure];
-    }
-    return sum / cell->count;
-}
-
 static void set_mean(const struct comparison *c, const struct situation *s, uint32_t engine,
-                     const int8_t *signs, struct table *t)
+                     const int8_t *signs, struct table *t, uint32_t column)
 {
     const struct compare_cell *cell = compare_cell(c, s->script, engine);
     const struct number mean = {.measure = s->measure, .stat = STAT_MEAN};
     const char *obstacle = ranking_obstacle(c, cell).word;
     char text[TABLE_NUMBER_MAX];
     if (obstacle != NULL) {
-        table_set(t, 2 + engine, "%s", obstacle)->tone = cell->wrong > 0 ? TONE_BAD : TONE_QUIET;
+        table_set(t, column, "%s", obstacle)->tone = cell->wrong > 0 ? TONE_BAD : TONE_QUIET;
         return;
     }
-    double value = mean_of(c, cell, s->measure);
+    double value = compare_mean(c, cell, s->measure);
     experiment_text(&c->e, &mean, value, text);
-    struct table_cell *to = table_set(t, 2 + engine, "%s%s%s", signs[engine] != 0 ? "* " : "", text,
+    const char *star = t->columns[column].group != NULL ? "*" : "* "; /* The summary is tight. */
+    struct table_cell *to = table_set(t, column, "%s%s%s", signs[engine] != 0 ? star : "", text,
                                       cell->missed > 0 ? " (missed)" : "");
     to->value = value;
     if (cell->missed > 0) {
@@ -180,8 +203,9 @@ static void set_mean(const struct comparison *c, const struct situation *s, uint
     }
 }
 
+/* Has a row for each situation of the kind `from` or a later one. */
 static void make_table(const struct comparison *c, const struct ranking *r, const char *title,
-                       struct table *t)
+                       enum situation_kind from, struct table *t)
 {
     const struct compare_options *o = c->options;
     struct situation situations[SITUATIONS_MAX];
@@ -194,11 +218,14 @@ static void make_table(const struct comparison *c, const struct ranking *r, cons
     }
     for (uint32_t i = 0; i < count; i++) {
         const struct situation *s = &situations[i];
+        if (s->kind < from) {
+            continue;
+        }
         table_row(t);
         table_set(t, 0, "%s", s->title)->link = o->scripts[s->script].name;
         (void) table_set(t, 1, "%s", compare_measure_title(c, s->script, s->measure));
         for (uint32_t e = 0; e < o->engines_count; e++) {
-            set_mean(c, s, e, r->signs[i], t);
+            set_mean(c, s, e, r->signs[i], t, 2 + e);
         }
     }
     const char *except = o->named ? "" : ", except for throughput";
@@ -212,6 +239,54 @@ static void make_table(const struct comparison *c, const struct ranking *r, cons
     }
 }
 
+/* Has a row for each standard script, with the downtime and the puts of each engine. */
+static void make_summary(const struct comparison *c, const struct ranking *r, struct table *t)
+{
+    const struct compare_options *o = c->options;
+    struct situation list[SITUATIONS_MAX];
+    uint32_t count = situation_list(o, list);
+    const struct scenario *load = &o->scripts[list[0].script].scenario;
+    char title[2 * SCREEN_COLUMNS];
+    char rate[TABLE_NUMBER_MAX];
+    table_number(load->rate, rate);
+    (void) snprintf(title, sizeof title, "%s, %u %s nodes, faults at %s calls/s, mean of %u %s",
+                    o->classic ? "Classic engines" : "Synod's engines", load->nodes,
+                    o->run.real ? "real" : "simulated", rate, o->run.trials, runs(o->run.trials));
+    table_init(t, title);
+    table_column(t, "situation", false);
+    for (uint32_t i = 0; i < 2 * o->engines_count; i++) {
+        table_column(t, i % 2 == 0 ? "downtime" : "puts", true);
+        t->columns[1 + i].group = ranking_title(o->engines[i / 2]);
+    }
+    for (uint32_t i = 0; i < count && list[i].kind <= SITUATION_REGIONS; i++) {
+        const struct situation *s = &list[i];
+        if (i == 0 || s[-1].script != s->script) {
+            table_row(t);
+            table_set(t, 0, "%s", s->title)->link = o->scripts[s->script].name;
+        }
+        for (uint32_t e = 0; e < o->engines_count; e++) {
+            set_mean(c, s, e, r->signs[i], t, (2 * e) + (s->measure == MEASURE_DOWN ? 1 : 2));
+        }
+    }
+    table_note(t,
+               "Downtime: pauses over 0.1 s. Puts: median latency during the fault. Node 1 stands "
+               "in for the leader of Basic Paxos.%s%s%s",
+               r->judges ? " * differs from " : "",
+               r->judges ? ranking_title(o->engines[r->reference]) : "",
+               r->judges ? " (95 % confidence)." : "");
+}
+
+static void say_advice(const struct ranking *r, struct buf *out)
+{
+    for (uint32_t i = 0; i < r->matches_count && r->judges; i++) {
+        text_add(out, "%s%s", i == 0 ? "" : " ", r->matches[i].note);
+    }
+    if (!r->judges) {
+        text_add(out, "No winner is named. %.*s", (int) r->method.size,
+                 (const char *) r->method.data);
+    }
+}
+
 static void print_paragraph(struct bytes text, FILE *out, uint32_t width)
 {
     struct table t;
@@ -221,40 +296,58 @@ static void print_paragraph(struct bytes text, FILE *out, uint32_t width)
     table_release(&t);
 }
 
+static void print_summary(const struct comparison *c, const struct ranking *r, FILE *out,
+                          uint32_t width, bool colour)
+{
+    struct buf text;
+    struct table t;
+    if (!c->options->brief) {
+        make_table(c, r, "Other situations, each at its own load", SITUATION_AT_LEADER, &t);
+        table_text(&t, out, width, colour);
+        table_release(&t);
+        (void) fputc('\n', out);
+    }
+    width = c->options->engines_count <= 3 ? (uint32_t) u64_min(width, SCREEN_COLUMNS) : width;
+    make_summary(c, r, &t);
+    table_text(&t, out, width, colour);
+    table_release(&t);
+    (void) fputc('\n', out);
+    buf_init(&text, TEXT_MAX);
+    say_advice(r, &text);
+    print_paragraph(buf_bytes(&text), out, width);
+    buf_clear(&text);
+    say_passed(c, &text);
+    say_unsent(c, &text);
+    print_paragraph(buf_bytes(&text), out, width);
+    buf_release(&text);
+}
+
 void answer_text(const struct comparison *c, const struct ranking *r, FILE *out, uint32_t width,
                  bool colour)
 {
     struct buf text;
     struct table t;
+    if (situation_is_standard(c->options)) {
+        print_summary(c, r, out, width, colour);
+        return;
+    }
     buf_init(&text, TEXT_MAX);
-    /* The one screen has room only for what affects its own table. */
     for (enum note note = 0; note < NOTES; note++) {
-        bool wanted = !c->options->brief || (note == NOTE_PROBED && c->options->run.real);
-        if (wanted && say_note(c, note, &text)) {
+        if (say_note(c, note, &text)) {
             print_paragraph(buf_bytes(&text), out, width);
         }
     }
     buf_clear(&text);
     say_safety(c, &text);
-    if (!c->options->named) {
-        print_paragraph(bytes_str(EXTENSIONS), out, width);
-    }
     print_paragraph(buf_bytes(&text), out, width);
     buf_release(&text);
     (void) fputc('\n', out);
-    make_table(c, r, NULL, &t);
+    make_table(c, r, NULL, SITUATION_HEALTHY, &t);
     table_text(&t, out, width, colour);
     table_release(&t);
     for (uint32_t i = 0; i < r->matches_count && r->judges; i++) {
         (void) fputs(i == 0 ? "\n" : "", out);
         print_paragraph(bytes_str(r->matches[i].note), out, width);
-    }
-    if (c->options->brief && !c->options->run.real) {
-        print_paragraph(
-            bytes_str(
-                "These runs were simulated. `make compare REAL=1` runs the libuv server, also "
-                "with STORE=leveldb, and ALL=1 adds more situations."),
-            out, width);
     }
 }
 
@@ -306,36 +399,22 @@ static void put_picture(const struct comparison *c, uint32_t script, struct json
     json_end_object(j);
 }
 
-/* Returns the index of a script, or the number of scripts if it was not run. */
-static uint32_t find_script(const struct compare_options *o, const char *name)
-{
-    uint32_t s = 0;
-    while (s < o->scripts_count && strcmp(o->scripts[s].name, name) != 0) {
-        s++;
-    }
-    return s;
-}
-
-/* Writes each engine's throughput and latency at each load, if all loads were run. */
-static void put_loads(const struct comparison *c, struct json *j)
+/* Writes each engine's throughput and latency at each of these loads that was run. */
+static void put_loads(const struct comparison *c, const char *key, const char *const *names,
+                      struct json *j)
 {
     const struct compare_options *o = c->options;
-    for (uint32_t i = 0; i < SITUATION_LOADS; i++) {
-        if (find_script(o, situation_loads[i]) == o->scripts_count) {
-            return;
-        }
-    }
-    json_begin_object(j, "loads");
+    json_begin_object(j, key);
     for (uint32_t e = 0; e < o->engines_count; e++) {
         json_begin_array(j, engine_name(o->engines[e]));
-        for (uint32_t i = 0; i < SITUATION_LOADS; i++) {
-            const struct compare_cell *cell =
-                compare_cell(c, find_script(o, situation_loads[i]), e);
-            if (ranking_obstacle(c, cell).word == NULL) {
+        for (uint32_t i = 0; names[i] != NULL; i++) {
+            uint32_t s = situation_find(o, names[i]);
+            const struct compare_cell *cell = s < o->scripts_count ? compare_cell(c, s, e) : NULL;
+            if (cell != NULL && ranking_obstacle(c, cell).word == NULL) {
                 json_begin_object(j, NULL);
                 json_u64(j, "clients", cell->script->scenario.clients);
-                json_double(j, "throughput", mean_of(c, cell, MEASURE_THROUGHPUT));
-                json_double(j, "put_p50_us", mean_of(c, cell, MEASURE_PUT_P50));
+                json_double(j, "throughput", compare_mean(c, cell, MEASURE_THROUGHPUT));
+                json_double(j, "put_p50_us", compare_mean(c, cell, MEASURE_PUT_P50));
                 json_end_object(j);
             }
         }
@@ -359,17 +438,30 @@ void answer_json(const struct comparison *c, const struct ranking *r, struct jso
         }
     }
     json_end_array(j);
+    if (situation_is_standard(c->options)) {
+        make_summary(c, r, &t);
+        table_json(&t, j, "summary");
+        table_release(&t);
+        buf_clear(&text);
+        say_advice(r, &text);
+        json_text(j, "advice", buf_bytes(&text));
+        buf_clear(&text);
+        say_passed(c, &text);
+        say_unsent(c, &text);
+        json_text(j, "passed", buf_bytes(&text));
+    }
     buf_release(&text);
-    make_table(c, r, "All engines", &t);
+    make_table(c, r, "All engines", SITUATION_HEALTHY, &t);
     table_json(&t, j, "table");
     table_release(&t);
-    if (!c->options->named) {
-        json_text(j, "extensions", bytes_str(EXTENSIONS));
+    if (!c->options->named || c->options->classic) {
+        json_text(j, "extensions", bytes_str(c->options->classic ? CLASSIC_TEXT : EXTENSIONS));
     }
-    uint32_t pictured = find_script(c->options, SITUATION_PICTURE);
+    uint32_t pictured = situation_pictured(c->options);
     if (pictured < c->options->scripts_count) {
         put_picture(c, pictured, j);
     }
-    put_loads(c, j);
+    put_loads(c, "loads", situation_loads, j);
+    put_loads(c, "narrow_loads", situation_narrow_loads, j);
     json_end_object(j);
 }

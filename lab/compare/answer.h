@@ -1,6 +1,6 @@
 /*
  * answer.h - a comparison at a glance: whether it was safe, one table of all engines, when to
- * choose which, and two pictures. The terminal ends with it, and the page opens with it.
+ * choose which, and pictures. The terminal ends with it, and the page opens with it.
  */
 #ifndef SYNOD_LAB_COMPARE_ANSWER_H
 #define SYNOD_LAB_COMPARE_ANSWER_H

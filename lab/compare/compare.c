@@ -72,6 +72,10 @@ static void run(const void *input, struct outcome *o)
     } else {
         compare_trial_sim(&scenario, m);
     }
+    if (i->options->classic && m->only_missed && !scenario.expect_red) {
+        m->red = m->only_missed = false;
+        m->property[0] = '\0';
+    }
     if (m->done && !m->skipped && !m->is_void) {
         set_values(m, o->values);
     }
@@ -200,6 +204,15 @@ const struct measured *compare_trial(const struct comparison *c, const struct co
     return experiment_outcome(&c->e, cell->first + trial)->more;
 }
 
+double compare_mean(const struct comparison *c, const struct compare_cell *cell, uint32_t measure)
+{
+    double sum = 0;
+    for (uint32_t i = 0; i < cell->count; i++) {
+        sum += compare_trial(c, cell, i)->values[measure];
+    }
+    return sum / cell->count;
+}
+
 const char *compare_measure_title(const struct comparison *c, uint32_t script, uint32_t measure)
 {
     for (uint32_t e = 0; e < c->options->engines_count && measure == MEASURE_DOWN; e++) {
@@ -272,7 +285,8 @@ static char *with_etcd(char *command, const struct compare_options *o,
     return longer;
 }
 
-static struct shell_word script_words(const struct compare_script *script)
+static struct shell_word script_words(const struct compare_options *o,
+                                      const struct compare_script *script)
 {
     struct shell_word words = shell_word(script->path);
     size_t size = strlen(words.text);
@@ -280,6 +294,9 @@ static struct shell_word script_words(const struct compare_script *script)
         (void) snprintf(words.text + size, sizeof words.text - size, " --nodes %u",
                         script->scenario.nodes);
     }
+    size = strlen(words.text);
+    (void) snprintf(words.text + size, sizeof words.text - size, "%s",
+                    o->classic ? " --classic" : "");
     return words;
 }
 
@@ -294,7 +311,7 @@ char *compare_cell_command(const struct comparison *c, const struct compare_cell
                  "--no-output",
                  o->run.program, o->run.real ? " --real" : "", o->netns ? " --netns" : "",
                  o->store != NULL ? " --store " : "", o->store != NULL ? o->store : "",
-                 script_words(cell->script).text, engine_name(cell->engine),
+                 script_words(o, cell->script).text, engine_name(cell->engine),
                  seed_of(&input, 0), o->run.trials);
     ASSERT(size > 0);
     return with_etcd(text, o, cell->engine);
@@ -306,10 +323,11 @@ char *compare_trial_command(const struct compare_options *o, const struct compar
     char *text = NULL;
     int size =
         asprintf(&text, "%s %s%s%s%s %s --engine %s --seed %" PRIu64 "%s", o->run.program,
-                 o->run.real ? "compare --real" : "run --scenario", o->netns ? " --netns" : "",
+                 o->run.real ? "compare --real" : o->classic ? "compare" : "run --scenario",
+                 o->netns ? " --netns" : "",
                  o->store != NULL ? " --store " : "", o->store != NULL ? o->store : "",
-                 script_words(script).text, engine_name(engine), seed,
-                 o->run.real ? " --trials 1" : "");
+                 script_words(o, script).text, engine_name(engine), seed,
+                 o->run.real || o->classic ? " --trials 1" : "");
     ASSERT(size > 0);
     return with_etcd(text, o, engine);
 }

@@ -32,7 +32,8 @@ struct compare_options {
     const struct engine_ops *engines[COMPARE_ENGINES_MAX];
     uint32_t engines_count;
     bool named;    /* the user has named the scripts */
-    bool brief;    /* the terminal gets only the answer, and what went wrong */
+    bool brief;    /* only the standard situations are run */
+    bool classic;  /* the scripts are those of classic.h, and may miss their `expect` lines */
     bool seed_set; /* else each script has its own */
     bool netns;    /* real: links by network namespaces */
     const char *store; /* real: the store of the log; NULL: the default */
@@ -80,6 +81,9 @@ const struct compare_cell *compare_cell(const struct comparison *c, uint32_t scr
 const struct measured *compare_trial(const struct comparison *c, const struct compare_cell *cell,
                                      uint32_t trial);
 
+/* Returns the mean of the trials, or NAN if one of them has no value. */
+double compare_mean(const struct comparison *c, const struct compare_cell *cell, uint32_t measure);
+
 /* Is this what the script expects: green, or red by that property? What the checker could not
  * decide is neither, and a void run is never expected. */
 bool compare_expected(const struct scenario *scenario, const struct measured *m);
@@ -89,6 +93,10 @@ void compare_trial_sim(const struct scenario *scenario, struct measured *ret_mea
 /* The same on processes. What cannot be done here is a skipped trial, what fails a void one. */
 void compare_trial_real(const struct scenario *scenario, const struct compare_options *o,
                         struct measured *ret_measured);
+
+/* Returns whether real processes will skip a script on an engine, and adds the reason to `why`. */
+bool compare_skips(const struct compare_options *o, const struct compare_script *script,
+                   const struct engine_ops *engine, struct buf *why);
 
 /* "green 20/20", "red 1/20 (R9)", "red as expected 20/20", "skipped: why". */
 enum { COMPARE_VERDICT_MAX = 192 };
@@ -122,7 +130,7 @@ void compare_csv(const struct comparison *c, FILE *out);       /* a line a trial
 #define COMPARE_KIND_TITLES(name, word) {word " p50", UNIT_TIME}, {word " p99", UNIT_TIME},
 #define COMPARE_TITLES                                                                             \
     MEASURE_MAP(COMPARE_TITLE) SCENARIO_OP_MAP(COMPARE_KIND_TITLES)                                \
-    {MEASURE_SLOW_TITLE, UNIT_TIME}, SITE_VALUES_MAP(COMPARE_TITLE)
+    MEASURE_LATER_MAP(COMPARE_TITLE) SITE_VALUES_MAP(COMPARE_TITLE)
 
 /* Values of an outcome after the measures: those of the sites, answered operations a second in each
  * part of the run, and latency by the share of operations, in percent. */

@@ -271,6 +271,7 @@ void compare_json(const struct comparison *c, struct json *j)
     struct table overview;
     put_text(j, "back_end", o->run.real ? "processes" : "simulator");
     json_u64(j, "trials", o->run.trials);
+    json_bool(j, "classic", o->classic);
     json_bool(j, "interrupted", c->stopped);
     ranking_init(&ranking, c);
     ranking_json(&ranking, j);
@@ -331,8 +332,11 @@ static void csv_trial(const struct comparison *c, const struct compare_cell *cel
         if (!isnan(value)) {
             (void) fprintf(out, "%.9g", value);
         }
+        if (i == MEASURE_SLOW) {
+            (void) fprintf(out, ",%s", !m->done || skipped ? "" : m->estimated ? "yes" : "no");
+        }
     }
-    (void) fprintf(out, ",%s\r\n", !m->done || skipped ? "" : m->estimated ? "yes" : "no");
+    (void) fputs("\r\n", out);
 }
 
 void compare_csv(const struct comparison *c, FILE *out)
@@ -340,9 +344,9 @@ void compare_csv(const struct comparison *c, FILE *out)
     const struct compare_options *o = c->options;
     (void) fputs("script,engine,back_end,seed,verdict,property,as_expected", out);
     for (uint32_t i = 0; i < MEASURES; i++) {
-        (void) fprintf(out, ",%s", measure_word(i));
+        (void) fprintf(out, ",%s%s", measure_word(i), i == MEASURE_SLOW ? ",down_estimated" : "");
     }
-    (void) fputs(",down_estimated\r\n", out);
+    (void) fputs("\r\n", out);
     for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
         for (uint32_t t = 0; t < o->run.trials; t++) {
             csv_trial(c, &c->cells[i], compare_trial(c, &c->cells[i], t), out);

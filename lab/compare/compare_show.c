@@ -237,7 +237,7 @@ static void print_reds(const struct comparison *c, FILE *out)
     }
 }
 
-/* The answer has only a word for these cells. */
+/* The answer has only a word for these cells. Skipped ones were announced. */
 static void print_incomplete(const struct comparison *c, FILE *out)
 {
     for (uint32_t i = 0; i < c->options->scripts_count * c->options->engines_count; i++) {
@@ -245,7 +245,7 @@ static void print_incomplete(const struct comparison *c, FILE *out)
         char verdict[COMPARE_VERDICT_MAX];
         uint8_t tone;
         compare_verdict(cell, verdict, &tone);
-        if (!c->stopped && (tone == TONE_QUIET || tone == TONE_WARN)) {
+        if (!c->stopped && tone == TONE_WARN && c->options->brief) {
             (void) fprintf(out, "%s on %s: %s\n", cell->script->name, engine_name(cell->engine),
                            verdict);
         }
@@ -288,7 +288,7 @@ void compare_text(const struct comparison *c, FILE *out, uint32_t width, bool co
 {
     struct ranking ranking;
     ranking_init(&ranking, c);
-    if (c->options->brief) {
+    if (situation_is_standard(c->options)) {
         print_incomplete(c, out);
     } else {
         ranking_text(&ranking, out, width, colour);

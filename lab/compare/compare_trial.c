@@ -33,16 +33,38 @@ static void no_verdict(struct record *record, int err, const struct buf *error)
                     (const char *) error->data);
 }
 
-void compare_trial_real(const struct scenario *scenario, const struct compare_options *o,
-                        struct measured *ret_measured)
+static struct real_options options_of(const struct compare_options *o)
 {
     struct real_options options;
-    struct record record;
-    struct buf error;
     real_options_init(&options);
     options.netns = o->netns;
     options.store = o->store;
     options.etcd = o->etcd;
+    return options;
+}
+
+bool compare_skips(const struct compare_options *o, const struct compare_script *script,
+                   const struct engine_ops *engine, struct buf *why)
+{
+    const struct real_options options = options_of(o);
+    struct scenario s = script->scenario;
+    if (s.engine != NULL && s.engine != engine) {
+        ERR_IGNORE(buf_printf(why, "the script is for %s", engine_name(s.engine)));
+        return true;
+    }
+    s.engine = engine;
+    if (engine == &etcd_engine) {
+        etcd_drop_expectations(&s);
+    }
+    return real_supports(&s, &options, why) == ERR_UNSUPPORTED;
+}
+
+void compare_trial_real(const struct scenario *scenario, const struct compare_options *o,
+                        struct measured *ret_measured)
+{
+    struct real_options options = options_of(o);
+    struct record record;
+    struct buf error;
     buf_init(&error, ERROR_MAX);
     const struct scenario probed = probed_scenario(scenario);
     record_init(&record, &probed, true);

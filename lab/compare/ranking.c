@@ -8,13 +8,15 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text/text.h"
+#include "lab/compare/advice.h"
 #include "lab/support/stats.h"
 
 enum { TEXT_MAX = 1 << 14, PHRASE_MAX = 384, SIDES = 2 };
 enum { COLUMN_SITUATION, COLUMN_MEASURE, COLUMN_VERDICT, COLUMN_MEANS, COLUMN_INTERVAL = 5 };
 
-/* The advice gives an engine's largest advantages, if they reach REASON_PERCENT. */
-enum { REASONS_MAX = 3, REASON_PERCENT = 10 };
+/* The advice on named scripts gives an engine's largest advantages. */
+enum { REASONS_MAX = 3 };
 
 struct reason {
     double share; /* the difference divided by the larger mean; 0 if the place is unused */
@@ -31,6 +33,7 @@ struct match {
     uint32_t comparisons;                      /* in all matches */
     uint32_t judged;                           /* rows that have an interval */
     struct reason reasons[SIDES][REASONS_MAX]; /* the largest share first */
+    struct advice_row rows[SITUATIONS_MAX];
 };
 
 const char *ranking_title(const struct engine_ops *engine)
@@ -139,15 +142,15 @@ static void note_win(struct match *m, const struct situation *s, const struct st
 {
     struct reason reason = {.share = fabs(p->difference) / fmax(p->mean_a, p->mean_b)};
     m->ranking->signs[m->table->rows - 1][m->engines[0]] = winner == 0 ? -1 : 1;
-    if (s->purpose != NULL) {
-        (void) snprintf(reason.text, PHRASE_MAX, "%s (%s against %s)", s->purpose, means[winner],
-                        means[1 - winner]);
-    } else {
-        (void) snprintf(reason.text, PHRASE_MAX, "lower %s in \"%.100s\" (%s against %s)",
-                        compare_measure_title(m->c, s->script, s->measure), s->title, means[winner],
-                        means[1 - winner]);
+    if (reason.share * 100 < ADVICE_PERCENT) {
+        return;
     }
-    for (uint32_t i = 0; i < REASONS_MAX && reason.share * 100 >= REASON_PERCENT; i++) {
+    m->rows[m->table->rows - 1].wins[winner] = true;
+    (void) snprintf(reason.text, PHRASE_MAX, "%s %s in \"%.100s\" (%s against %s)",
+                    s->measure == MEASURE_THROUGHPUT ? "higher" : "lower",
+                    compare_measure_title(m->c, s->script, s->measure), s->title, means[winner],
+                    means[1 - winner]);
+    for (uint32_t i = 0; i < REASONS_MAX; i++) {
         if (reason.share > m->reasons[winner][i].share) {
             const struct reason displaced = m->reasons[winner][i];
             m->reasons[winner][i] = reason;
@@ -177,6 +180,8 @@ static void set_numbers(struct match *m, const struct situation *s, const struct
     }
     set_interval(m, s, p);
     m->judged++;
+    m->rows[m->table->rows - 1] =
+        (struct advice_row) {.situation = *s, .judged = true, .means = {p->mean_a, p->mean_b}};
     if (!p->shown) {
         (void) table_set(m->table, COLUMN_VERDICT, "no difference shown");
         return;
@@ -190,6 +195,7 @@ static void set_numbers(struct match *m, const struct situation *s, const struct
 static void add_row(struct match *m, const struct situation *s)
 {
     const char *why = NULL;
+    m->rows[m->table->rows].situation = *s;
     table_row(m->table);
     table_set(m->table, COLUMN_SITUATION, "%s", s->title)->link =
         m->c->options->scripts[s->script].name;
@@ -214,16 +220,26 @@ static void add_row(struct match *m, const struct situation *s)
 static void advise(const struct match *m, uint32_t side, struct buf *text)
 {
     const struct reason *reasons = m->reasons[side];
-    for (uint32_t i = 0; i < REASONS_MAX && reasons[i].share > 0; i++) {
-        bool last = i + 1 == REASONS_MAX || reasons[i + 1].share == 0;
-        if (i == 0) {
-            ERR_IGNORE(buf_printf(text, "%sChoose %s over %s for ", text->size > 0 ? " " : "",
-                                  m->titles[side], m->titles[1 - side]));
-        } else {
-            ERR_IGNORE(buf_printf(text, last ? " and " : ", "));
-        }
-        ERR_IGNORE(buf_printf(text, "%s%s", reasons[i].text, last ? "." : ""));
+    bool standard = situation_is_standard(m->c->options);
+    struct buf why;
+    buf_init(&why, TEXT_MAX);
+    if (standard) {
+        advice_reasons(side, m->rows, m->table->rows, &why);
     }
+    for (uint32_t i = 0; i < REASONS_MAX && reasons[i].share > 0 && !standard; i++) {
+        bool last = i + 1 == REASONS_MAX || reasons[i + 1].share == 0;
+        const char *joint = last ? " and " : ", ";
+        text_add(&why, "%s%s", i == 0 ? "" : joint, reasons[i].text);
+    }
+    if (why.size > 0) {
+        bool second = text->size > 0;
+        text_add(text, "%sChoose %s", second ? " " : "", m->titles[side]);
+        if (!standard || !second) {
+            text_add(text, " over %s", m->titles[1 - side]);
+        }
+        text_add(text, " for %.*s.", (int) why.size, (const char *) why.data);
+    }
+    buf_release(&why);
 }
 
 static void sum_up(const struct match *m)
@@ -235,10 +251,13 @@ static void sum_up(const struct match *m)
     if (m->judged == 0) {
         ERR_IGNORE(buf_printf(&text, "%s and %s cannot be ranked by these trials.", m->titles[0],
                               m->titles[1]));
+    } else if (text.size == 0 && situation_is_standard(m->c->options)) {
+        text_add(&text, "The table shows no clear difference of %d %% between %s and %s.",
+                 ADVICE_PERCENT, m->titles[0], m->titles[1]);
     } else if (text.size == 0) {
         ERR_IGNORE(buf_printf(&text,
                               "These trials show no difference of %d %% or more between %s and %s.",
-                              REASON_PERCENT, m->titles[0], m->titles[1]));
+                              ADVICE_PERCENT, m->titles[0], m->titles[1]));
     }
     if (m->judged > 0 && m->judged < m->table->rows) {
         ERR_IGNORE(

@@ -38,9 +38,10 @@ function runOf(cell) {
 /* ---- Which engine wins ---- */
 
 function pictureOf({about, marks, engines}) {
-    const healed = marks.slice(-1).map(([, to]) => [to, to, "Waiting calls finish"]);
+    const healed = marks.slice(1).map(([, to]) => [to, to, "Waiting calls finish"]);
     return {
-        kind: "line", title: "Throughput through a crash and a partition",
+        kind: "line",
+        title: `Throughput through ${marks.length > 1 ? "a crash and " : ""}a partition`,
         marks: [...marks, ...healed],
         about: `${about} The lines are means of the trials.`,
         x: {title: "time", time: true, min: Object.values(engines).flat()[0]?.[0]},
@@ -52,13 +53,14 @@ function pictureOf({about, marks, engines}) {
     };
 }
 
-function loadsChart(loads, simulated) {
-    const clients = new Set(Object.values(loads).flat().map(load => load.clients));
-    return {
-        kind: "line", title: "Latency against throughput",
+function loadsChart(loads, where, simulated) {
+    const clients = new Set(Object.values(loads ?? {}).flat().map(load => load.clients));
+    return clients.size > 1 && {
+        kind: "line", title: `Latency against throughput${where}`,
         about: `The points are ${[...clients].join(", ")} clients that put without a pause.` +
                (simulated ? " The simulator charges no CPU time, so only the number of clients " +
-                            "and their waits for links and disks limit the throughput." : ""),
+                            "and their waits for links and disks limit the throughput."
+                          : " The runs are too short to rank real processes."),
         x: {title: "puts per second", min: 0},
         y: {title: "median latency of a put", time: true, min: 0},
         series: Object.entries(loads).map(([engine, points]) => ({
@@ -67,13 +69,22 @@ function loadsChart(loads, simulated) {
     };
 }
 
-/* The JSON of releases up to 1.1.0 has no answer. */
-function answerParts({answer, verdicts, back_end}) {
-    return answer ? [answer.extensions && {kind: "text", text: answer.extensions},
-                     {kind: "list", items: [answer.safety, ...verdicts.map(match => match.about)]},
-                     answer.picture && pictureOf(answer.picture),
-                     answer.loads && loadsChart(answer.loads, back_end === "simulator"),
-                     ...(answer.notes ?? []).map(text => ({kind: "text", text}))] : [];
+/* The JSON of releases up to 1.1.0 has no answer, and only standard situations have a summary. */
+function answerParts(data) {
+    const {answer, verdicts} = data;
+    const verdict = verdictOfAll(data);
+    const badge = {kind: "badges", items: [verdict]};
+    const simulated = data.back_end === "simulator";
+    if (!answer) {
+        return [badge];
+    }
+    const items = answer.summary ? [...answer.advice.split(/(?<=\.) /), answer.passed]
+                                 : [answer.safety, ...verdicts.map(match => match.about)];
+    return [(!answer.summary || !verdict[0].endsWith("cells as expected")) && badge, answer.summary,
+            {kind: "list", items}, answer.extensions && {kind: "text", text: answer.extensions},
+            answer.picture && pictureOf(answer.picture), loadsChart(answer.loads, "", simulated),
+            loadsChart(answer.narrow_loads, " on links of 10 Mbit/s", simulated),
+            ...(answer.notes ?? []).map(text => ({kind: "text", text}))];
 }
 
 /* The JSON of releases up to 1.0.0 has no tables of winners, only sentences. */
@@ -276,7 +287,7 @@ function runFold(data, cell) {
         parts: [{kind: "command", text: run.replay}, {kind: "text", text: run.text},
                 run.diagram
                 ? {kind: "run", title: `Messages on ${titleOf(cell.engine)}`, ...run.diagram}
-                : data.back_end === "simulator" && {
+                : data.back_end === "simulator" && !data.classic && {
                     kind: "text", text: "For a space-time diagram, replace run with show in this " +
                                         "command and add --html FILE."}]
     };
@@ -311,7 +322,7 @@ function compareReport(data) {
               ". Every engine gets the same script, " +
               (data.etcd_version ? "seeds, clients and timeouts." : "seeds, clients, log and disks.") +
               (data.interrupted ? " Interrupted: not all trials were run." : ""),
-        parts: [{kind: "badges", items: [verdictOfAll(data)]}, ...answerParts(data)],
+        parts: answerParts(data),
         contents: false,
         sections: [winners(data), ...data.scripts.length > 1 ? [downTimeSection(data)] : [],
                    ...data.scripts.filter(s => s.while_serving).map(whileServing),

@@ -151,6 +151,7 @@ void table_json(const struct table *t, struct json *j, const char *key)
     for (uint32_t c = 0; c < t->columns_count; c++) {
         json_begin_object(j, NULL);
         put_text(j, "title", t->columns[c].title);
+        put_text(j, "group", t->columns[c].group);
         json_bool(j, "numbers", t->columns[c].right);
         json_end_object(j);
     }

@@ -24,6 +24,7 @@ struct table_cell {
 struct table_column {
     char *title; /* owned */
     bool right;  /* numbers */
+    const char *group; /* borrowed: a title above the neighbours with this pointer; NULL: none */
 };
 
 struct table {

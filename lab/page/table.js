@@ -19,6 +19,21 @@ function keysOf(table) {
     return Math.max(table.columns.findIndex(column => column.numbers), 1);
 }
 
+/* Neighbouring columns can share a "group", which is a title above theirs. */
+function fullTitle({group, title}) {
+    return group ? `${group} ${title}` : title;
+}
+
+function drawGroups(row, columns) {
+    columns.forEach(({group}, c) => {
+        if (group && group === columns[c - 1]?.group) {
+            row.lastChild.colSpan++;
+        } else {
+            add(row, group ? "th" : "td", {class: group && "n group"}, group ?? "");
+        }
+    });
+}
+
 function drawRow(body, table, cells) {
     const row = add(body, "tr");
     cells.forEach((cell, c) => {
@@ -29,7 +44,7 @@ function drawRow(body, table, cells) {
         const element = add(row, c === 0 ? "th" : "td", {
             scope: c === 0 ? "row" : undefined, class: style.filter(Boolean).join(" "),
             title: [cell.details, cell.replay].filter(Boolean).join("\n") || undefined,
-            "data-title": prose(column.title)
+            "data-title": prose(fullTitle(column))
         });
         add(element, cell.link ? "a" : "span", {href: cell.link && "#" + cell.link},
             prose(cell.text));
@@ -59,7 +74,11 @@ function drawMore(list, table) {
 /* Adds a table to the end of `parent`, at most `width` pixels wide. */
 function drawTable(parent, table, width) {
     const element = add(parent, "table", {"aria-label": table.title});
-    const head = add(add(element, "thead"), "tr");
+    const heads = add(element, "thead");
+    if (table.columns.some(column => column.group)) {
+        drawGroups(add(heads, "tr"), table.columns);
+    }
+    const head = add(heads, "tr");
     table.columns.forEach(({title, numbers}) =>
         add(head, "th", {scope: "col", class: numbers ? "n" : undefined}, prose(title)));
     const body = add(element, "tbody");
@@ -87,6 +106,6 @@ function tableCsv(table) {
     const plain = text => /^[=+@\t\r-]./s.test(text) && isNaN(text) ? `'${text}` : text;
     const line = cells => cells.flatMap((cell, c) => valued[c] ? [cell.text, cell.value ?? ""]
         : [cell.text]).map(plain).map(quoted) + "\r\n";
-    const head = table.columns.map(({title}) => ({text: title, value: title + " (value)"}));
+    const head = table.columns.map(fullTitle).map(text => ({text, value: text + " (value)"}));
     return [head, ...table.rows].map(line).join("");
 }

@@ -137,9 +137,29 @@ static void put_titles(struct block *b)
     }
 }
 
+/* The title of a group ends where its last column does. */
+static void put_groups(struct block *b)
+{
+    const struct table_column *columns = b->table->columns;
+    bool any = false;
+    for (uint32_t c = 0; c < b->to; c = next_column(b, c)) {
+        const char *group = columns[c].group;
+        b->behind += (c == 0 ? 0 : GAP) + b->widths[c];
+        if (group != NULL && (c + 1 == b->to || columns[c + 1].group != group)) {
+            (void) fprintf(b->out, b->colour ? " \033[1m%*s\033[0m" : " %*s", (int) b->behind - 1,
+                           group);
+            b->behind = 0;
+            any = true;
+        }
+    }
+    b->behind = 0;
+    (void) fputs(any ? "\n" : "", b->out);
+}
+
 static void put_block(struct block *b)
 {
     const struct table *t = b->table;
+    put_groups(b);
     put_titles(b);
     for (uint32_t c = 0; c < b->to; c = next_column(b, c)) {
         (void) fprintf(b->out, "%*s", c == 0 ? 0 : GAP, "");

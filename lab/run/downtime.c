@@ -184,6 +184,7 @@ static uint64_t latency_after_us(const struct logged_call *calls, size_t count, 
 struct downtime downtime_measure(const struct record *r)
 {
     const uint64_t *options = r->scenario->options;
+    const uint64_t fixed_us = r->scenario->downtime_us;
     struct downtime d = {0};
     size_t count;
     struct logged_call *calls = served_calls(r, &count);
@@ -196,12 +197,13 @@ struct downtime downtime_measure(const struct record *r)
     for (size_t i = 0; from_us < end_us; i++) {
         uint64_t to_us = u64_max(from_us, i < count ? u64_min(calls[i].end_us, end_us) : end_us);
         d.longest_gap_us = u64_max(d.longest_gap_us, to_us - from_us);
-        if (to_us - from_us > options[OPTION_HEARTBEAT]) {
+        if (to_us - from_us > (fixed_us != 0 ? fixed_us : options[OPTION_HEARTBEAT])) {
             size_t before = (size_t) u64_min(i, DOWNTIME_NEIGHBOURS);
             uint64_t latency_us =
                 u64_max(fastest_us(true, calls + i - before, before, up_us),
                         latency_after_us(calls + i, count - i, (struct gap) {from_us, to_us, 0}));
-            if (to_us - from_us > options[OPTION_HEARTBEAT] + DOWNTIME_FACTOR * latency_us) {
+            if (fixed_us != 0 ||
+                to_us - from_us > options[OPTION_HEARTBEAT] + DOWNTIME_FACTOR * latency_us) {
                 d.total_us += to_us - from_us;
                 d.windows++;
                 up_us = to_us;

@@ -4,7 +4,8 @@
  * With probes, the cluster is down during each gap between answered writes or probes that exceeds a
  * heartbeat interval plus DOWNTIME_FACTOR times its latency. That latency is the fastest of the
  * DOWNTIME_NEIGHBOURS writes before the gap, or of those after it, whichever is slower. Writes that
- * have sat out an outage do not set it.
+ * have sat out an outage do not set it. This rule forgives a slower engine more, so a script can
+ * set one limit for all, with `downtime`.
  *
  * Without probes, there is only an estimate, which misses an outage that too few calls meet. A gap
  * counts from the first write that was tried in it, if calls are overdue at most nodes in use.

@@ -25,9 +25,8 @@ static const struct {
     const char *title;
     uint8_t unit;
 } NAMES[] = {
-    [MEASURE_SLOW] = {"slow_us", MEASURE_SLOW_TITLE, MEASURE_UNIT_TIME},
 #define X(name, word, title, unit) [MEASURE_##name] = {word, title, MEASURE_UNIT_##unit},
-    MEASURE_MAP(X)
+    MEASURE_MAP(X) MEASURE_LATER_MAP(X)
 #undef X
 #define X(name, word)                                                                              \
     [MEASURE_##name##_P50] = {word "_p50_us", word " latency p50", MEASURE_UNIT_TIME},             \
@@ -141,6 +140,37 @@ static void find_latencies(const struct record *r, struct measured *m)
     }
 }
 
+/* Returns when the last fault ends, or the end of the measurement if the script does not say. */
+static uint64_t mended_us(const struct record *r)
+{
+    uint64_t end_us = 0;
+    bool lasts = false;
+    for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
+        const struct scenario_step *step = &r->scenario->steps[i];
+        bool harms = scenario_step_harms(step->kind);
+        if (step->when.kind != WHEN_TIME) {
+            return record_end_us(r);
+        }
+        if (harms || step->kind == STEP_RESTART || step->kind == STEP_JOIN ||
+            step->kind == STEP_REJOIN || step->kind == STEP_HEAL) {
+            lasts = harms && (lasts || step->for_us == 0);
+            end_us = u64_max(end_us, step->at_us + step->for_us);
+        }
+    }
+    return lasts ? record_end_us(r) : u64_min(end_us, record_end_us(r));
+}
+
+static double fault_put_us(const struct record *r, uint64_t fault_us)
+{
+    const struct call_filter during = {
+        .from_us = fault_us, .to_us = mended_us(r), .kinds = 1u << SCENARIO_OP_PUT};
+    size_t count;
+    double *sorted = call_log_latencies(&r->calls, &during, &count);
+    double median_us = stats_quantile(sorted, count, 0.5);
+    free(sorted);
+    return median_us;
+}
+
 static bool is_write(const void *ctx, const struct logged_call *call)
 {
     (void) ctx;
@@ -235,7 +265,7 @@ static void find_gaps(const struct record *r, struct measured *m)
     }
     free(gaps);
     m->estimated = r->scenario->probes != SWITCH_ON;
-    if (!m->estimated) {
+    if (!m->estimated || r->scenario->downtime_us != 0) {
         const struct downtime d = downtime_measure(r);
         m->values[MEASURE_DOWN] = (double) d.total_us;
         m->values[MEASURE_WINDOWS] = d.windows;
@@ -420,6 +450,8 @@ void measure_record(const struct record *r, struct measured *m)
     m->values[MEASURE_FIRST_COMMIT] =
         commit_us == UINT64_MAX ? NAN : (double) (commit_us - m->fault_us);
     m->values[MEASURE_SLOW] = m->fault_us == UINT64_MAX ? NAN : slow_period_us(r, m->fault_us);
+    m->values[MEASURE_FAULT_PUT] = fault_put_us(r, m->fault_us);
+    m->values[MEASURE_UNSENT] = r->scenario->rate == 0 ? NAN : (double) counted(r, COUNT_MISSED);
     m->values[MEASURE_LEADERS] = NAN;
     m->values[MEASURE_CAMPAIGNS] = NAN;
     if (leads(r)) {

@@ -26,6 +26,8 @@
  *                   A write is slow unless it is answered within DOWNTIME_FACTOR times the median
  *                   before the fault. The period includes the wait for these slow writes, until the
  *                   next fast one begins
+ *     fault_put     median latency of the puts that begin from the fault until the last one ends
+ *     unsent        calls of a `rate` that were left out, because every client was waiting
  *     lost          acknowledged writes that a later state does not have (K1, D1): list elements
  *                   missing from the last read of their list; values of registers that a last read
  *                   does not reflect although nothing was written since
@@ -66,6 +68,12 @@
     X(UNANSWERED, "unanswered_calls", "calls without an answer", COUNT)                            \
     X(CONFLICTS, "cas_conflicts", "compare-and-swap conflicts", COUNT)
 
+/* A new measure goes last, because its column in the CSV must follow all that are there. */
+#define MEASURE_LATER_MAP(X)                                                                       \
+    X(SLOW, "slow_us", "slow period", TIME)                                                        \
+    X(FAULT_PUT, "fault_put_p50_us", "put p50 in the fault", TIME)                                 \
+    X(UNSENT, "unsent_calls", "calls without a free client", COUNT)
+
 enum measure {
 #define X(name, word, title, unit) MEASURE_##name,
     MEASURE_MAP(X)
@@ -74,12 +82,12 @@ enum measure {
 #define X(name, word) MEASURE_##name##_P50, MEASURE_##name##_P99,
     SCENARIO_OP_MAP(X)
 #undef X
-    MEASURE_SLOW, /* In the CSV, the column of a new measure must follow all that are there. */
+#define X(name, word, title, unit) MEASURE_##name,
+    MEASURE_LATER_MAP(X)
+#undef X
     MEASURES,
     MEASURE_BY_KIND = MEASURE_SLOW - 2 * SCENARIO_OPS, /* the first latency of a kind of call */
 };
-
-#define MEASURE_SLOW_TITLE "slow period"
 
 enum measure_unit { MEASURE_UNIT_COUNT, MEASURE_UNIT_TIME, MEASURE_UNIT_RATE };
 

@@ -129,6 +129,7 @@ enum scenario_reorder { REORDER_UNSAID, REORDER_OFF, REORDER_ON };
 
 /* An `on` or `off` that a script may leave out. */
 enum scenario_switch { SWITCH_UNSAID, SWITCH_OFF, SWITCH_ON };
+enum { STICKY_LEADER = SWITCH_ON + 1 }; /* `sticky leader`: clients follow the leader */
 
 /* ENGINE is an enum engine_id, or the engine that runs, or the one after that, in a circle. */
 enum scenario_engine { SCENARIO_ENGINE_SAME = 0, SCENARIO_ENGINE_NEXT = ENGINE_RAFT + 1 };
@@ -343,6 +344,7 @@ struct scenario {
     uint64_t seed;
     uint64_t length_us;
     uint64_t warm_up_us;               /* 0: the default of scenario_warm_up_us */
+    uint64_t downtime_us;              /* every longer gap is downtime; 0: see downtime.h */
     uint8_t mode;                      /* enum scenario_mode */
     bool core[SCENARIO_NODES_MAX + 1]; /* LIVENESS: by node */
     uint32_t hub; /* of the core only the links to this node heal: it alone is sure to hear a

@@ -27,6 +27,7 @@ const struct field scenario_fields[] = {
     {"seed", "", UNIT_COUNT, IN(seed), 0, UINT64_MAX, false},
     {"length", "", UNIT_TIME, IN(length_us), 1000, 24 * SCENARIO_HOUR_US, false},
     {"length", "warm-up", UNIT_TIME, IN(warm_up_us), 1, 24 * SCENARIO_HOUR_US, true},
+    {"length", "downtime", UNIT_TIME, IN(downtime_us), 1, SCENARIO_HOUR_US, true},
 #define X(name, word, unit, min, max, member)                                                      \
     {"option", word, UNIT_##unit, IN(options[OPTION_##name]), min, max, false},
     SCENARIO_OPTION_MAP(X)
@@ -44,7 +45,7 @@ const struct field scenario_fields[] = {
     {"clients", "streams", UNIT_COUNT, IN(streams), 1, SCENARIO_STREAMS_MAX, true},
     {"clients", "holders", UNIT_COUNT, IN(holders), 1, SCENARIO_HOLDERS_MAX, true},
     {"clients", "users", UNIT_COUNT, IN(users), 1, SCENARIO_USERS_MAX, true},
-    {"clients", "sticky", UNIT_REORDER, IN(sticky), SWITCH_OFF, SWITCH_ON, true},
+    {"clients", "sticky", UNIT_STICKY, IN(sticky), SWITCH_OFF, STICKY_LEADER, true},
     {"clients", "probes", UNIT_REORDER, IN(probes), SWITCH_OFF, SWITCH_ON, true},
 #define X(name, word) {"mix", word, UNIT_COUNT, IN(mix[SCENARIO_OP_##name]), 0, MILLION, true},
     SCENARIO_OP_MAP(X)
@@ -122,6 +123,7 @@ static const struct notation {
     [UNIT_PPM] = {"a drift in parts per million such as -200ppm", {{"ppm", 1}}, {NULL}},
     [UNIT_FLAG] = {"`on` or `off`", {{NULL, 0}}, {"off", "on"}},
     [UNIT_REORDER] = {"`on` or `off`", {{NULL, 0}}, {NULL, "off", "on"}},
+    [UNIT_STICKY] = {"`on`, `off` or `leader`", {{NULL, 0}}, {NULL, "off", "on", "leader"}},
     [UNIT_READS] = {"`local`", {{NULL, 0}}, {NULL, "local"}},
     [UNIT_FILE] = {"`log` or `state`", {{NULL, 0}}, {NULL, "log", "state"}},
     [UNIT_CALL] = {"`write` or `sync`", {{NULL, 0}}, {NULL, "write", "sync"}},

@@ -26,6 +26,7 @@ enum unit {
     UNIT_PPM, /* signed */
     UNIT_FLAG,
     UNIT_REORDER,  /* enum scenario_reorder or scenario_switch */
+    UNIT_STICKY,   /* enum scenario_switch, or STICKY_LEADER */
     UNIT_READS,    /* 1: `local` */
     UNIT_FILE,     /* enum scenario_file */
     UNIT_CALL,     /* enum scenario_disk_call */

@@ -219,7 +219,21 @@ static bool at_sites(const struct run *r)
 
 static bool sticks(const struct run *r)
 {
-    return r->scenario->sticky == SWITCH_ON && r->phase == PHASE_FAULTS;
+    return r->scenario->sticky >= SWITCH_ON && r->phase == PHASE_FAULTS;
+}
+
+/* With `sticky leader`, moves the client to the leader, unless that has just failed it. Nobody
+ * deposes the stand-in of an engine without a leader, so clients only begin there. */
+static bool finds_leader(const struct run *r, struct run_client *c)
+{
+    uint32_t leader = r->scenario->sticky == STICKY_LEADER ? run_leader(r) : 0;
+    if (leader == 0 || (leader == c->node && c->failures > 0) ||
+        (c->node != 0 && !engine_has_leader(run_engine(r)))) {
+        return false;
+    }
+    c->node = leader;
+    c->failures = 0;
+    return true;
 }
 
 /* Sticky clients begin spread evenly, and leave a node that has failed them for any other. */
@@ -243,7 +257,7 @@ static uint32_t choose_node(struct run *r, struct run_client *c)
         return c->node;
     }
     if (sticks(r)) {
-        return sticky_node(r, c);
+        return finds_leader(r, c) ? c->node : sticky_node(r, c);
     }
     bool stays = c->op.kind == SCENARIO_OP_LOCAL && r->phase != PHASE_STRICT;
     return stays ? c->id % r->scenario->nodes + 1 : run_any_node(r, &c->rng);
@@ -343,7 +357,7 @@ static void travel(struct run *r, struct run_client *c)
 {
     const struct scenario_sites *sites = &r->scenario->sites;
     uint32_t nearest = run_nearest_node(r, c->id, c->failures);
-    if (!sticks(r) || c->node == 0) {
+    if (!finds_leader(r, c) && (!sticks(r) || c->node == 0)) {
         c->node = nearest;
     } else if (c->failures > 0) {
         c->node = nearest != c->node ? nearest : run_nearest_node(r, c->id, c->failures + 1);

@@ -1,0 +1,18 @@
+/*
+ * classic.h - runs a script without the extensions that Synod's engines can turn off.
+ */
+#ifndef SYNOD_LAB_SCENARIO_CLASSIC_H
+#define SYNOD_LAB_SCENARIO_CLASSIC_H
+
+#include "lab/scenario/scenario.h"
+
+#define CLASSIC_TEXT                                                                               \
+    "Pre-vote, check-quorum, quorum-connected elections and avoiding a slow node are off. "        \
+    "Batching, pipelining, forwarding to the leader, reads without a log entry, noticing a "       \
+    "killed peer and the timing rules of Basic Paxos stay on."
+
+/* Turns the extensions off, and drops the requirements that may depend on them. Everything heals at
+ * the end, so that even a cluster that was down is read back and checked. */
+void scenario_make_classic(struct scenario *s);
+
+#endif
