@@ -1,6 +1,6 @@
 # The program synod-sim, and the experiments that it runs.
 
-.PHONY: compare figures bench
+.PHONY: check-doc-figures compare figures bench
 
 # What lab/real preloads into the nodes it runs: a library of its own, without sanitizers.
 SHIM_SRC := lab/real/shim_preload.c
@@ -54,6 +54,11 @@ compare:
 	@$(BIN)/synod-sim compare $(if $(ALL),,--situations) --trials $(TRIALS) --output $(BIN)/compare \
 	  $(if $(filter-out 0,$(call typed,CLASSIC)),--classic) \
 	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real) $(if $(STORE),--store '$(STORE)')
+
+# CI checks only the README's table, and release-check all that are simulated.
+check-doc-figures:
+	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim
+	@SYNOD_SIM=$(BIN)/synod-sim scripts/doc-figures --check
 
 # Side by side with etcd. scripts/bench --help says how to choose single rows.
 bench:

@@ -88,7 +88,7 @@ release-check: export ALLOWED_SKIPS := tests/allowed-skips
 release-check: export SETTINGS = $(filter-out -j% --jobserver%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
 release-check:
 	@scripts/install-deps fish strace valgrind zsh
-	@+scripts/release-check fresh-seeds fresh-search fuzz mutants asan-test tsan-test test-long portability test-changelog
+	@+scripts/release-check fresh-seeds fresh-search fuzz mutants check-doc-figures asan-test tsan-test test-long portability test-changelog
 
 # The tests that read the changelog. It is the only part of release-check that an edit to that file repeats.
 test-changelog:

@@ -56,6 +56,7 @@ static void say_faults(const struct advice *a, bool down)
 {
     const struct advice_row *hasty = find(a, SITUATION_SHORT_TIMEOUT);
     bool faster = find(a, SITUATION_HEALTHY)->wins[a->side];
+    bool slower = find(a, SITUATION_HEALTHY)->wins[1 - a->side]; /* That has been said. */
     bool first = true;
     for (const struct advice_row *row = a->rows; row < a->end; row++) {
         if (row->situation.noun == NULL || is_down(row) != down || !row->wins[a->side] ||
@@ -67,7 +68,7 @@ static void say_faults(const struct advice *a, bool down)
         }
         text_add(a->out, "%s%s", first ? "" : " or ", row->situation.noun);
         first = false;
-        if (has_a_price(a, row)) {
+        if (has_a_price(a, row) && !(down && slower)) {
             text_add(a->out, " (but %s)", down ? "slower puts" : "more downtime");
         }
         if (down && row->situation.kind == SITUATION_ELECTION && hasty->judged) {

@@ -7,9 +7,9 @@
 #include "lab/scenario/scenario.h"
 
 #define CLASSIC_TEXT                                                                               \
-    "Pre-vote, check-quorum, quorum-connected elections and avoiding a slow node are off. "        \
-    "Batching, pipelining, forwarding to the leader, reads without a log entry, noticing a "       \
-    "killed peer and the timing rules of Basic Paxos stay on."
+    "Pre-vote, check-quorum, quorum-connected elections, the early election after a kill and "     \
+    "avoiding a slow node are off. Batching, pipelining, forwarding to the leader, reads without " \
+    "a log entry and the other timing rules of Basic Paxos stay on."
 
 /* Turns the extensions off, and drops the requirements that may depend on them. Everything heals at
  * the end, so that even a cluster that was down is read back and checked. */

@@ -273,6 +273,46 @@ TEST(test_calibration_sticky_clients_leave_a_cut_off_node)
     }
 }
 
+TEST(test_calibration_clients_at_the_leader_pay_one_round_trip)
+{
+    static const char *const more[] = {"", "site a nodes 1 2 3 clients 3 delays 0"};
+    for (unsigned i = 0; i < 6; i++) {
+        play(ENGINES[i % 3], 3,
+             "length 8s warm-up 6s\nnetwork delay 10ms\ndisk log 0\nmix put 1\n"
+             "clients 3 keys 99 timeout 1s sticky leader\nat 2s isolate leader%s\n%s",
+             i % 3 == 0 ? "" : " for 2s", more[i / 3]);
+        expect_between(MEASURE_UNANSWERED, 0, 0); /* Nobody returns to a cut-off stand-in. */
+        expect_between(MEASURE_PUT_P50, i % 3 == 0 ? 40 : 20, i % 3 == 0 ? 80 : 23);
+    }
+}
+
+TEST(test_calibration_puts_in_the_fault_leave_out_the_rest)
+{
+    static const char *const ends[] = {" for 1s", "\nat 3s heal"};
+    for (unsigned i = 0; i < ARRAY_SIZE(ends); i++) {
+        play("raft", 3,
+             "length 8s\nclients 20 keys 99 rate 50 sticky leader\nmix put 1\n"
+             "at 2s link all<->all delay 20ms%s",
+             ends[i]);
+        expect_between(MEASURE_FAULT_PUT, 40, 60);
+        expect_between(MEASURE_PUT_P50, 0, 10);
+        expect_between(MEASURE_UNSENT, 0, 0);
+    }
+    play("raft", 3, "length 4s\nclients 1 rate 500\nmix put 1\nat 2s isolate all");
+    expect_between(MEASURE_UNSENT, 1000, 1600);
+}
+
+TEST(test_calibration_fixed_limit_forgives_no_slow_cluster)
+{
+    for (unsigned fixed = 0; fixed < 2; fixed++) {
+        play("raft", 3,
+             "length 6s warm-up 3s %s\nnetwork delay 80ms\nmix put 1\n"
+             "clients 99 keys 99 rate 200 probes on sticky leader\nat 4s pause all for 300ms",
+             fixed ? "downtime 250ms" : "");
+        expect_between(MEASURE_DOWN, fixed ? 300 : 0, fixed ? 500 : 0);
+    }
+}
+
 TEST(test_calibration_each_of_1024_clients_calls)
 {
     play("raft", 3,

@@ -356,6 +356,8 @@ TEST(test_scenario_short_forms_are_the_long_ones)
         {"expect available within 700ms", "expect available within 700ms\n"},
         {"expect available within 1.5 election-timeouts", "expect available within 750ms\n"},
         {"clients 1024 probes off sticky on", " sticky on probes off\n"},
+        {"clients 4 sticky leader", " sticky leader\n"},
+        {"length 9s downtime 100ms", "length 9s downtime 100ms\n"},
         {"expect red", "\nexpect red\n"},
         {"expect red K1", "\nexpect red K1\n"},
     };

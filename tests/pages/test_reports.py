@@ -138,6 +138,15 @@ def test_compare_opens_with_the_picture_and_keeps_formulas_out_of_csv():
             == "'=a,'=a (value)\r\n'-1+1,-2\r\n"
 
 
+def test_the_standard_comparison_opens_with_its_table():
+    expect(sim("compare", "--situations", "-e", "raft", "--trials", 1, "-o", path("standard")), GREEN)
+    data = load("standard")
+    for page in views(path("standard.html")):
+        assert page.js("return document.querySelector('main li, figure, .badge').className;") == "table"
+        assert page.js(TABLES)[0] == [[cell["text"] for cell in row] for row in data["answer"]["summary"]["rows"]]
+        assert check(page, data)[0]["marks"] == [[2e6, 5e6, "Leader is cut off"]]
+
+
 def test_compare_has_each_script_on_demand():
     data = compared()
     cells = data["scripts"][0]["engines"]

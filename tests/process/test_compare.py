@@ -16,7 +16,7 @@ import subprocess
 import pytest
 
 from shim import SHIM
-from synod_cluster import wait_for
+from synod_cluster import ROOT, wait_for
 from synod_sim import GREEN, INTERRUPTED, RED, SIM, USAGE, expect, path, sim, work, write
 
 ENGINES = ["paxos", "multipaxos", "raft"]
@@ -107,8 +107,9 @@ def test_what_never_happened_is_told():
     expect(sim("compare", file, "--no-output", "--trials", "2"), GREEN,
            r"raft +green 2/2; in 2 never: when commit 1000000 crash 2")
     file = write("jump.fault", SHORT + "at 1s clock 2 jump 1s\n")
-    expect(sim("compare", "--real", file, "--no-output", "--trials", "1"), RED,
+    r = expect(sim("compare", "--real", file, "--no-output", "--trials", "1"), RED,
            "0 of 3 cells as expected, 3 skipped; nothing was run")
+    assert r.stderr.startswith("jump will be skipped on paxos, multipaxos, raft: `at 1s clock 2"), r.stderr
 
 
 def test_a_step_that_one_engine_skips_gives_no_winner():
@@ -182,13 +183,13 @@ def test_the_opening_tables_follow_from_the_samples():
     assert "no difference of 10 % or more between Multi-Paxos and Raft" in data["verdicts"][1]["about"]
 
 
-def test_higher_throughput_wins_and_the_advice_names_purposes():
+def test_higher_throughput_wins():
     os.makedirs(path("own/lab/faults"))
     write("own/lab/faults/busy-writers.fault", "scenario 2\nlength 400ms\nclients 8 keys 99 think 0\nmix put 1\n")
     r = subprocess.run([SIM, "compare", "-e", "paxos,raft", "--trials", "6", "--no-output"], cwd=path("own"),
                        capture_output=True, text=True)
     expect(r, GREEN, r"throughput +Raft wins by")
-    assert re.search(r"Choose Raft over Basic Paxos for a low p99 under load \(.*\) and throughput \(", r.stdout), r.stdout
+    assert re.search(r"Choose Raft over Basic Paxos for lower put latency p99 .* and higher\sthroughput", r.stdout), r.stdout
 
 
 def test_few_trials_give_no_verdict():
@@ -204,24 +205,53 @@ def test_few_trials_give_no_verdict():
 
 def test_every_standard_situation_has_its_numbers():
     r = expect(sim("compare", "--situations", "--trials", "1", "--nodes", "4", "-o", path("s")), GREEN,
-               r"In 30 runs with [\d,]{6} acknowledged writes and [\d,]{6} reads, no read showed a lost write")
+               r"All 42 runs passed: .* Calls with no free client: 0\.\n.*\n42 of 42 cells as expected\n$")
     assert "five-regions-fixed-leader keeps its 5 nodes" in r.stderr, r.stderr
     assert len(r.stdout.splitlines()) <= 24 and path("s.html") in r.stdout, r.stdout
-    assert "REAL=1" in r.stdout and "extend the papers" in r.stdout, r.stdout
-    data = check_page("s.html", ["no-faults", "busy-writers"])
+    assert "REAL=1" in r.stderr and r.stderr.count("keeps its") == 1, r.stderr
+    assert "No winner is named" in r.stdout and "*" not in r.stdout, r.stdout
+    data = check_page("s.html", ["standard-no-fault", "busy-writers"])
     scripts = {script["name"]: script for script in data["scripts"]}
-    assert [scripts[name]["nodes"] for name in ("slow-leader", "five-regions-fixed-leader")] == [4, 5]
-    expect(sim(*scripts["slow-leader"]["engines"][2]["typical"]["replay"].split()[1:]), GREEN, "4 nodes of raft")
-    assert "power-loss-of-a-follower" in [row[1]["text"] for row in data["overview"]["rows"]]
+    assert [scripts[name]["nodes"] for name in ("standard-slow-node", "five-regions-fixed-leader")] == [4, 5]
+    expect(sim(*scripts["standard-slow-node"]["engines"][2]["typical"]["replay"].split()[1:]), GREEN, "4 nodes of raft")
+    rows = data["answer"]["summary"]["rows"]
+    assert [sum("value" in cell for cell in row) for row in rows] == [6, 6, 6, 6, 3, 6, 6, 3, 3], rows
+    assert len({re.search(r"\nclients .*\nmix .*", scripts[row[0]["link"]]["script"])[0] for row in rows[:7]}) == 1
+    assert not any("power-loss" in script["script"] for script in scripts.values())  # It would need root.
+    for row in rows:
+        assert re.search(" +".join(re.escape(cell["text"]) for cell in row if cell["text"]), r.stdout), row
+    assert [cell["value"] for cell in rows[2][1:]] == [
+        cell["measures"][word]["median"] for cell in scripts["standard-leader-cut-off"]["engines"]
+        for word in ("down_us", "fault_put_p50_us")]
+    with open(path("s.csv"), encoding="utf-8") as f:
+        assert ",slow_us,down_estimated,fault_put_p50_us," in f.readline()
     for cell in scripts["busy-writers"]["engines"]:
         loads = data["answer"]["loads"][cell["engine"]]
         assert [load["clients"] for load in loads] == [1, 4, 16, 64], loads
         assert loads[-1]["throughput"] == cell["measures"]["throughput"]["median"], loads
-    pictured = {"crash-and-partition", "busy-writers-1", "busy-writers-4", "busy-writers-16"}
+    pictured = {"busy-writers-1", "busy-writers-4", "busy-writers-16"}
     for match in data["verdicts"]:
         assert {row[0]["link"] for row in match["rows"]} == scripts.keys() - pictured
         assert {row[2]["text"] for row in match["rows"]} == {"too few trials"}, match["rows"]
-    assert data["verdicts"][0]["rows"][0][0]["text"] == "No faults"
+    assert data["verdicts"][0]["rows"][0][0]["text"] == "No fault"
+
+
+def test_the_recorded_screen_fits_a_terminal():
+    with open(f"{ROOT}/docs/learn/paxos-vs-raft.md", encoding="utf-8") as f:
+        lines = re.search(r"\$ make compare\n(.*?)```", f.read(), re.S)[1].splitlines()
+    assert len(lines) <= 22 and max(map(len, lines)) <= 80  # The path of the page and a prompt follow.
+
+
+def test_classic_makes_an_outage_a_result_and_still_checks_safety():
+    r = expect(sim("compare", "--classic", "e8-constrained-election", "busy-writers-1", "-e", "raft", "--trials", "1",
+                   "-o", path("c")), GREEN)
+    assert "stay on" in " ".join(r.stderr.split()), r.stderr
+    hub, busy = (script["engines"][0] for script in check_page("c.html", [])["scripts"])
+    assert hub["measures"]["down_us"]["min"] > 18e6 and hub["measures"]["lost"]["max"] == 0
+    assert busy["measures"]["gap_us"]["max"] < 50e3  # The first election is not measured.
+    expect(sim(*hub["typical"]["replay"].split()[1:]), GREEN, r"\ndowntime +(19|20)\.\d s")
+    stale = write("stale.fault", CONTROL.replace("red K1", "writes 99999"))
+    expect(sim("compare", "--classic", stale, "-e", "raft", "--trials", "1", "--no-output"), RED, "NOT SAFE")
 
 
 def test_void_trials_are_not_counted_as_red():

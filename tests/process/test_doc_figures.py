@@ -1,0 +1,10 @@
+# run-tests: long
+"""The README's comparison is what synod-sim measures. `make check-doc-figures` also checks the manual."""
+
+import subprocess
+
+from synod_cluster import ROOT
+
+
+def test_the_table_of_the_readme_is_up_to_date():
+    subprocess.run([f"{ROOT}/scripts/doc-figures", "--check", "--only", "readme"], check=True)
