@@ -47,7 +47,7 @@ static double ratio(const struct advice_row *row, uint32_t side)
 
 static const char *joint(const struct advice *a)
 {
-    return a->out->size > a->start ? ", and " : "";
+    return a->out->size > a->start ? ", and for " : "";
 }
 
 /* Names the faults in which the side wins one measure. A win at a price names that price. The side

@@ -13,7 +13,7 @@ enum { TEXT_MAX = 1 << 17, SCREEN_COLUMNS = 80 };
 
 #define EXTENSIONS                                                                                 \
     "Synod's engines extend the papers: Raft as published, for one, stays down if only a node "    \
-    "with a stale log reaches a quorum. `make compare CLASSIC=1` turns the extensions off."
+    "with a stale log reaches a quorum. CLASSIC=1 turns the extensions off."
 
 /* ---- Safety ---- */
 
@@ -125,7 +125,7 @@ static void say_unsent(const struct comparison *c, struct buf *out)
     struct situation list[SITUATIONS_MAX];
     uint32_t count = situation_list(c->options, list);
     double unsent = 0;
-    for (const struct situation *s = list; s < list + count && s->kind <= SITUATION_REGIONS; s++) {
+    for (const struct situation *s = list; s < list + count && s->kind <= SITUATION_ELECTION; s++) {
         bool first = s == list || s[-1].script != s->script;
         for (uint32_t e = 0; e < c->options->engines_count && first; e++) {
             const struct compare_cell *cell = compare_cell(c, s->script, e);
@@ -314,7 +314,12 @@ static void print_summary(const struct comparison *c, const struct ranking *r, F
     (void) fputc('\n', out);
     buf_init(&text, TEXT_MAX);
     say_advice(r, &text);
-    print_paragraph(buf_bytes(&text), out, width);
+    for (size_t from = 0, to = 1; to <= text.size; to++) { /* Each sentence begins a line. */
+        if (to == text.size || (text.data[to - 1] == '.' && text.data[to] == ' ')) {
+            print_paragraph(bytes_of(text.data + from, to - from), out, width);
+            from = to;
+        }
+    }
     buf_clear(&text);
     say_passed(c, &text);
     say_unsent(c, &text);
@@ -353,13 +358,14 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
 
 /* ---- The pictures ---- */
 
-/* Writes the mean throughput in each bucket after the warm-up, as points of plot.js. */
+/* Writes the mean throughput in each bucket as points of plot.js. It includes the end of the
+ * warm-up, because a fault may follow that at once. */
 static void put_throughput(const struct comparison *c, const struct compare_cell *cell,
                            struct json *j)
 {
     const struct measured *first = compare_trial(c, cell, 0);
     uint64_t step_us = first->bucket_us;
-    uint64_t from_us = scenario_warm_up_us(&cell->script->scenario);
+    uint64_t from_us = scenario_warm_up_us(&cell->script->scenario) * 3 / 4;
     for (uint64_t bucket = from_us / step_us; bucket < first->buckets; bucket++) {
         double ok = 0;
         for (uint32_t i = 0; i < cell->count; i++) {

@@ -43,7 +43,7 @@ function pictureOf({about, marks, engines}) {
         kind: "line",
         title: `Throughput through ${marks.length > 1 ? "a crash and " : ""}a partition`,
         marks: [...marks, ...healed],
-        about: `${about} The lines are means of the trials.`,
+        about: `${about} The lines are means of the trials, and their peaks are a backlog.`,
         x: {title: "time", time: true, min: Object.values(engines).flat()[0]?.[0]},
         y: {title: "answered operations per second", min: 0},
         /* Multi-Paxos is dashed, because its line would hide that of Raft. */
@@ -78,13 +78,14 @@ function answerParts(data) {
     if (!answer) {
         return [badge];
     }
+    const notes = (answer.notes ?? []).map(text => ({kind: "text", text}));
     const items = answer.summary ? [...answer.advice.split(/(?<=\.) /), answer.passed]
                                  : [answer.safety, ...verdicts.map(match => match.about)];
     return [(!answer.summary || !verdict[0].endsWith("cells as expected")) && badge, answer.summary,
             {kind: "list", items}, answer.extensions && {kind: "text", text: answer.extensions},
             answer.picture && pictureOf(answer.picture), loadsChart(answer.loads, "", simulated),
             loadsChart(answer.narrow_loads, " on links of 10 Mbit/s", simulated),
-            ...(answer.notes ?? []).map(text => ({kind: "text", text}))];
+            ...answer.summary ? [{kind: "fold", title: "Notes", parts: notes}] : notes];
 }
 
 /* The JSON of releases up to 1.0.0 has no tables of winners, only sentences. */
