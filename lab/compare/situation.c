@@ -57,10 +57,15 @@ static const struct row {
 };
 
 enum { BRIEF_LOADS = 3 }; /* These come before the load that has a row. */
-const char *const situation_loads[] = {"busy-writers-1", "busy-writers-4", "busy-writers-16",
-    "busy-writers", "busy-writers-256", "busy-writers-1024", NULL};
+const char *const situation_loads[] = {"busy-writers-1",
+                                       "busy-writers-4",
+                                       "busy-writers-16",
+                                       "busy-writers",
+                                       "busy-writers-256",
+                                       "busy-writers-1024",
+                                       NULL};
 const char *const situation_narrow_loads[] = {"narrow-links-16", "narrow-links-64",
-    "narrow-links-256", "narrow-links-1024", NULL};
+                                              "narrow-links-256", "narrow-links-1024", NULL};
 
 static const char *script_of(const struct row *row, bool real)
 {
@@ -131,7 +136,8 @@ uint32_t situation_list(const struct compare_options *o, struct situation ret_li
             continue;
         }
         if (row->kind <= SITUATION_ELECTION && row->measure != MEASURE_DOWN) {
-            ret_list[count++] = (struct situation) {row->title, s, MEASURE_DOWN, row->kind, row->noun};
+            ret_list[count++] =
+                (struct situation) {row->title, s, MEASURE_DOWN, row->kind, row->noun};
         }
         ret_list[count++] = (struct situation) {row->title, s, row->measure, row->kind, row->noun};
     }
@@ -141,9 +147,11 @@ uint32_t situation_list(const struct compare_options *o, struct situation ret_li
     for (uint32_t s = 0; s < o->scripts_count; s++) {
         const struct compare_script *script = &o->scripts[s];
         bool puts = script->scenario.mix[SCENARIO_OP_PUT] > 0;
-        ret_list[count++] = (struct situation) {script->name, s, MEASURE_DOWN, SITUATION_OTHER, NULL};
-        ret_list[count++] = (struct situation) {script->name, s,
-                                                puts ? MEASURE_PUT_P50 : MEASURE_LATENCY_P50, SITUATION_OTHER, NULL};
+        ret_list[count++] =
+            (struct situation) {script->name, s, MEASURE_DOWN, SITUATION_OTHER, NULL};
+        ret_list[count++] =
+            (struct situation) {script->name, s, puts ? MEASURE_PUT_P50 : MEASURE_LATENCY_P50,
+                                SITUATION_OTHER, NULL};
     }
     return count;
 }

@@ -30,8 +30,9 @@ static void expect_advice(const struct advice_row *rows, uint32_t side, const ch
 
 TEST(test_advice_names_conditions_and_prices)
 {
-    expect_advice(RESULTS, 1,
-                  "3.0 times the throughput and puts 1.5 times as fast (2.0 if clients call the leader)");
+    expect_advice(
+        RESULTS, 1,
+        "3.0 times the throughput and puts 1.5 times as fast (2.0 if clients call the leader)");
     expect_advice(RESULTS, 0,
                   "less downtime with a cut (no clear gain at a 150 ms election timeout), and for "
                   "faster puts with a slow node (but more downtime)");
