@@ -137,8 +137,8 @@ static void put_titles(struct block *b)
     }
 }
 
-/* The title of a group ends where its last column does. */
-static void put_groups(struct block *b)
+/* The title of a group ends where its last column does. Returns whether there is one. */
+static bool put_groups(struct block *b)
 {
     const struct table_column *columns = b->table->columns;
     bool any = false;
@@ -154,20 +154,21 @@ static void put_groups(struct block *b)
     }
     b->behind = 0;
     (void) fputs(any ? "\n" : "", b->out);
+    return any;
 }
 
 static void put_block(struct block *b)
 {
     const struct table *t = b->table;
-    put_groups(b);
+    bool ruled = !put_groups(b); /* Groups take the line of the rule. */
     put_titles(b);
-    for (uint32_t c = 0; c < b->to; c = next_column(b, c)) {
+    for (uint32_t c = 0; c < b->to && ruled; c = next_column(b, c)) {
         (void) fprintf(b->out, "%*s", c == 0 ? 0 : GAP, "");
         for (uint32_t i = 0; i < b->widths[c]; i++) {
             (void) fputc('-', b->out);
         }
     }
-    end_line(b);
+    (void) fputs(ruled ? "\n" : "", b->out);
     for (uint32_t r = 0; r < t->rows; r++) {
         for (uint32_t c = 0; c < b->to; c = next_column(b, c)) {
             uint8_t tone = t->cells[(size_t) r * t->columns_count + c].tone;

@@ -237,7 +237,7 @@ def test_every_standard_situation_has_its_numbers():
 
 
 def test_the_recorded_screen_fits_a_terminal():
-    with open(f"{ROOT}/docs/learn/paxos-vs-raft.md", encoding="utf-8") as f:
+    with open(os.path.join(ROOT, "docs/learn/paxos-vs-raft.md"), encoding="utf-8") as f:
         lines = re.search(r"\$ make compare\n(.*?)```", f.read(), re.S)[1].splitlines()
     assert len(lines) <= 22 and max(map(len, lines)) <= 80  # The path of the page and a prompt follow.
 
