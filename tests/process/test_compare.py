@@ -246,7 +246,10 @@ def test_classic_makes_an_outage_a_result_and_still_checks_safety():
     r = expect(sim("compare", "--classic", "e8-constrained-election", "busy-writers-1", "-e", "raft", "--trials", "1",
                    "-o", path("c")), GREEN)
     assert "stay on" in " ".join(r.stderr.split()), r.stderr
-    hub, busy = (script["engines"][0] for script in check_page("c.html", [])["scripts"])
+    scripts = check_page("c.html", [])["scripts"]
+    for option in "pre-vote", "check-quorum", "quorum-connected", "replace-slow-leader":
+        assert f"option {option} off" in scripts[0]["script"]
+    hub, busy = (script["engines"][0] for script in scripts)
     assert hub["measures"]["down_us"]["min"] > 18e6 and hub["measures"]["lost"]["max"] == 0
     assert busy["measures"]["gap_us"]["max"] < 50e3  # The first election is not measured.
     expect(sim(*hub["typical"]["replay"].split()[1:]), GREEN, r"\ndowntime +(19|20)\.\d s")
