@@ -35,7 +35,7 @@ static const struct cmd cmd_completion = {
 static const struct cmd *const commands[] = {&cmd_run,     &cmd_sweep,   &cmd_shrink, &cmd_check,
                                              &cmd_show,    &cmd_play,    &cmd_frames, &cmd_break,
                                              &cmd_hunt,    &cmd_explore, &cmd_bench,  &cmd_compare,
-                                             &cmd_figures, &cmd_page,    &cmd_verify,
+                                             &cmd_figures, &cmd_page,    &cmd_verify, &cmd_suite,
                                              &cmd_completion};
 
 static struct cmd_view views[ARRAY_SIZE(commands)];

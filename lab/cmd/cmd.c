@@ -8,6 +8,8 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -44,6 +46,23 @@ int cmd_try_file(const char *path, struct buf *error)
 {
     FILE *f = path == NULL ? NULL : fopen(path, "a");
     return path == NULL || (f != NULL && fclose(f) == 0) ? OK : cmd_unwritten(error, path);
+}
+
+int cmd_evidence(const struct cmd_args *args, const char *usual, const char **ret_folder,
+                 struct buf *error)
+{
+    const char *folder = cmd_text(args, "evidence");
+    if (folder != NULL) {
+        char inside[PATH_MAX + 2];
+        (void) snprintf(inside, sizeof inside, "%s/.", folder); /* mkdir refuses a longer one. */
+        if (mkdir(folder, 0777) == 0) {
+            (void) rmdir(folder); /* It stays if another run has just used it. */
+        } else if (errno != EEXIST || access(inside, W_OK) != 0) {
+            return cmd_unwritten(error, folder);
+        }
+    }
+    *ret_folder = folder != NULL ? folder : usual;
+    return OK;
 }
 
 /* Turns the text into UTF-8 without a BOM. One that is not valid UTF-16 stays as it is. */

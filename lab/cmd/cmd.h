@@ -64,7 +64,8 @@ struct cmd {
 };
 
 extern const struct cmd cmd_run, cmd_sweep, cmd_shrink, cmd_check, cmd_show, cmd_explore, cmd_bench,
-    cmd_compare, cmd_figures, cmd_play, cmd_frames, cmd_hunt, cmd_break, cmd_page, cmd_verify;
+    cmd_compare, cmd_figures, cmd_play, cmd_frames, cmd_hunt, cmd_break, cmd_page, cmd_verify,
+    cmd_suite;
 
 /* A command in the form that the parser, help, manual page and completion read. */
 struct cmd_view {
@@ -142,6 +143,7 @@ void cmd_result_begin(struct cmd_result *r, const struct cmd_args *args, const c
 /* Paths; "": no such file is wanted. */
 struct cmd_files {
     char html[PATH_MAX], json[PATH_MAX];
+    char evidence[PATH_MAX + 16]; /* the folder for red trials on real processes */
 };
 
 /* NAME.html and NAME.json, which it tries to write; `name` NULL: no files. Errors: ERR_INVALID,
@@ -167,6 +169,17 @@ MUST_USE int cmd_engines(const char *list, const struct engine_ops **engines, ui
 MUST_USE int cmd_contestants(const char *list, bool real, const struct engine_ops **engines,
                              uint32_t max, uint32_t *ret_count, struct buf *error);
 
+/* If etcd is among the engines, finds its program by --etcd or in PATH, and its version, for which
+ * ETCD_VERSION_SIZE is enough. Errors: ERR_INVALID, with a line. */
+MUST_USE int cmd_etcd(const struct cmd_args *args, const struct engine_ops *const *engines,
+                      uint32_t count, const char **ret_program, char *ret_version,
+                      struct buf *error);
+
+/* Gives the folder of --evidence, which must be possible to write, or otherwise `usual`. It leaves
+ * no folder behind. Errors: ERR_INVALID, with a line. */
+MUST_USE int cmd_evidence(const struct cmd_args *args, const char *usual, const char **ret_folder,
+                          struct buf *error);
+
 /* A seed that is for all engines; *seed stays as it is when the flag was not given. Errors:
  * ERR_INVALID, with a line. */
 MUST_USE int cmd_plain_seed(const struct cmd_args *args, const char *flag, uint64_t *seed,
@@ -184,6 +197,8 @@ struct cmd_target {
     bool seed_set;
     uint64_t seed;
     struct swarm_options swarm;
+    bool real;        /* It runs on real processes. */
+    const char *etcd; /* the program, if the engine is etcd */
 };
 
 extern const struct cmd_flag cmd_target_flags[];
@@ -201,6 +216,7 @@ struct cmd_target_words {
     const char *seed;
     const char *engine;
     const char *path;
+    bool real;
 };
 MUST_USE int cmd_target_of(struct cmd_target_words words, struct swarm_options swarm,
                            struct cmd_target *ret_target, struct buf *error);

@@ -46,7 +46,7 @@ static const struct cmd_flag both_flags[] = {
     CMD_NUMBER("jobs", 'j', 1, POOL_CORES_MAX, "parallel processes (one per core)"),
     {"output", 'o', FLAG_TEXT, "PATH",
      .help = "write PATH.html, PATH.json and, for compare, PATH.csv (synod-compare, "
-             "synod-figures)"},
+             "synod-figures); red trials on real processes are kept in PATH.evidence"},
     {"no-output", .help = "write no files"},
     {"quiet", 'q', .help = "hide the progress bar, and print tables only for failures"},
     {0},
@@ -152,20 +152,13 @@ static int parse_engines(const struct cmd_args *args, struct compare_options *o,
     int err = cmd_contestants(cmd_text(args, "engine"), o->run.real, o->engines,
                               COMPARE_ENGINES_MAX, &o->engines_count, error);
     for (uint32_t i = 0; i < o->engines_count; i++) {
-        if (o->engines[i] == &etcd_engine) {
-            o->etcd = cmd_given(args, "etcd") ? cmd_text(args, "etcd") : "etcd";
+        if (o->engines[i] == &etcd_engine && o->classic) {
+            return cmd_wrong(error, "--classic applies only to Synod's engines; leave out etcd");
         }
     }
-    if (err == OK && o->etcd == NULL && cmd_given(args, "etcd")) {
-        return cmd_wrong(error, "--etcd needs etcd among the engines: add --real -e raft,etcd");
-    }
-    if (o->etcd != NULL && o->classic) {
-        return cmd_wrong(error, "--classic applies only to Synod's engines; leave out etcd");
-    }
-    if (o->etcd != NULL && etcd_version(o->etcd, o->etcd_version, error) != OK) {
-        return cmd_wrong(error, "; give the path of etcd's server with --etcd FILE");
-    }
-    return err;
+    return err != OK
+               ? err
+               : cmd_etcd(args, o->engines, o->engines_count, &o->etcd, o->etcd_version, error);
 }
 
 static int parse_compare(const struct cmd_args *args, struct compare_options *o, struct buf *error)
@@ -291,6 +284,7 @@ static int run_scripts(struct compare_options *o, const struct cmd_args *args, s
     bar_init(&bar, "compare", cmd_given(args, "quiet"));
     o->run.progress = bar_progress;
     o->run.ctx = &bar;
+    o->run.evidence = name != NULL ? files.result.evidence : NULL;
     int err = compare_run(&c, o, error);
     bar_end(&bar);
     result = err == OK ? finish_compare(&c, args, &files, error) : err;
@@ -449,6 +443,7 @@ static int make_figures(struct wanted *w, struct experiment_options *o, const st
         return result;
     }
     cmd_catch_interrupts();
+    o->evidence = cmd_given(args, "no-output") ? NULL : files.evidence;
     int err = make_all(w, o, cmd_given(args, "quiet"));
     if (err == ERR_LIMIT) {
         return cmd_wrong(error, "not enough memory for this many trials; ask for fewer (--trials)");

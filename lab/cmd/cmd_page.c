@@ -109,6 +109,7 @@ int cmd_files_named(const char *name, struct cmd_files *ret_files, struct buf *e
             dot != NULL && strcmp(dot, ".html") == 0 ? (int) (dot - name) : (int) strlen(name);
         (void) snprintf(f.html, sizeof f.html, "%.*s.html", stem, name);
         (void) snprintf(f.json, sizeof f.json, "%.*s.json", stem, name);
+        (void) snprintf(f.evidence, sizeof f.evidence, "%.*s.evidence", stem, name);
         if (cmd_try_file(f.html, error) != OK || cmd_try_file(f.json, error) != OK) {
             return ERR_INVALID;
         }

@@ -183,7 +183,8 @@ static int run(const struct cmd_args *args, struct buf *error)
 {
     const char *output = cmd_given(args, "output") ? cmd_text(args, "output") : OUTPUT;
     const char *word = args->cli.words_count > 0 ? args->cli.words[0] : NULL;
-    struct cmd_target_words words = {cmd_text(args, "seed"), NULL, cmd_text(args, "scenario")};
+    struct cmd_target_words words = {.seed = cmd_text(args, "seed"),
+                                     .path = cmd_text(args, "scenario")};
     if (word == NULL ? words.seed == NULL && words.path == NULL : fnmatch("*.play", word, 0) == 0) {
         return write_playground(args, output, error);
     }

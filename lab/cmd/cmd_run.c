@@ -11,6 +11,7 @@
 #include "lab/cmd/report.h"
 #include "lab/compare/pool.h"
 #include "lab/compare/probed_run.h"
+#include "lab/real/etcd/etcd.h"
 #include "lab/real/real.h"
 
 enum { TEXT_MAX = 8192, SCENARIO_MAX = 2 * 1024 * 1024, LIMIT_S = 600 };
@@ -24,6 +25,10 @@ static const struct cmd_flag flags[] = {
     {"tls",
      .help = "with --real: enable TLS and auth; clients log in as root with a certificate"},
     CMD_STORE,
+    {"etcd", 0, FLAG_TEXT | FLAG_IN_FULL, "FILE",
+     .help = "the program for --real --engine etcd (etcd from PATH)"},
+    {"evidence", 0, FLAG_TEXT | FLAG_IN_FULL, "DIR",
+     .help = "with --real: where a red run's logs and history are kept (synod-run.evidence)"},
     {"counts", .help = "print all counters, and the rare code paths that were reached"},
     {"quiet", 'q', .help = "print only one line for a green run, and measure no downtime"},
     {"no-fork", .help = "run in this process, so that a debugger can catch a crash"},
@@ -140,6 +145,7 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
     r->scenario = &scenario;
     trial.limit_s += r->real == NULL ? 0 : (uint32_t) (scenario.length_us / 1000000);
     if (cmd_given(args, "print")) {
+        scenario.engine = target->etcd != NULL ? NULL : scenario.engine; /* No script names etcd. */
         err = print_scenario(&scenario, error);
         goto out;
     }
@@ -172,6 +178,9 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
                                     .quiet = cmd_given(args, "quiet"),
                                     .counts = cmd_given(args, "counts")};
         story_print(&story, &result, stdout);
+        if (result.evidence[0] != '\0') {
+            (void) printf("evidence: %s\n", result.evidence);
+        }
         err = run_is_void(&result)                  ? CMD_USAGE
               : run_is_undecided(&result)           ? CMD_USAGE
               : run_as_expected(&scenario, &result) ? CMD_GREEN
@@ -203,6 +212,31 @@ static int run_engines(const struct cmd_args *args, struct cmd_target *target, s
     return result;
 }
 
+static int parse_real(const struct cmd_args *args, struct cmd_target *target,
+                      struct real_options *real, struct buf *error)
+{
+    char version[ETCD_VERSION_SIZE];
+    if (cmd_given(args, "tls") && !target->real) {
+        return cmd_wrong(error, "the simulator has no TLS: add --real, or leave out --tls");
+    }
+    if (cmd_given(args, "evidence") && !target->real) {
+        return cmd_wrong(error, "--evidence needs --real; a simulated run repeats from its seed");
+    }
+    int err = cmd_check_store(args, error);
+    err = err != OK ? err : cmd_etcd(args, &target->engine, 1, &target->etcd, version, error);
+    if (err != OK || !target->real) {
+        return err;
+    }
+    real_options_init(real);
+    real->tls = cmd_given(args, "tls");
+    real->store = cmd_text(args, "store");
+    real->etcd = target->etcd;
+    real->evidence.script = target->path;
+    /* What the child writes to its own stderr is shown only when it has ended. */
+    real->announce_fd = cmd_given(args, "quiet") || real->etcd != NULL ? 0 : dup(STDERR_FILENO);
+    return cmd_evidence(args, "synod-run.evidence", &real->evidence.folder, error);
+}
+
 static int run(const struct cmd_args *args, struct buf *error)
 {
     struct real_options real;
@@ -216,10 +250,7 @@ static int run(const struct cmd_args *args, struct buf *error)
         return cmd_wrong(error, "--print runs nothing, so it cannot be combined with --trace, "
                                 "--history, --quiet or --counts");
     }
-    if (cmd_given(args, "tls") && !cmd_given(args, "real")) {
-        return cmd_wrong(error, "the simulator has no TLS: add --real, or leave out --tls");
-    }
-    int checked = cmd_check_store(args, error);
+    int checked = parse_real(args, &target, &real, error);
     if (checked != OK) {
         return checked;
     }
@@ -230,14 +261,7 @@ static int run(const struct cmd_args *args, struct buf *error)
     struct run r = {.trace = &outputs[0], .history = &outputs[1]};
     outputs[0].path = cmd_text(args, "trace");
     outputs[1].path = cmd_text(args, "history");
-    if (cmd_given(args, "real")) {
-        real_options_init(&real);
-        real.tls = cmd_given(args, "tls");
-        real.store = cmd_text(args, "store");
-        /* What the child writes to its own stderr is shown only when it has ended. */
-        real.announce_fd = cmd_given(args, "quiet") ? 0 : dup(STDERR_FILENO);
-        r.real = &real;
-    }
+    r.real = target.real ? &real : NULL;
     for (struct output *o = outputs; o < outputs + 2 && result == OK; o++) {
         if (o->path != NULL && (o->file = fopen(o->path, "w")) == NULL) {
             result = cmd_unwritten(error, o->path);
@@ -266,6 +290,7 @@ const struct cmd cmd_run = {
         "run prints the violated property, the time, and the command that reproduces it.\n",
     .notes = "  synod-sim run raft:42\n"
              "  synod-sim run crash-leader --engine raft --real\n"
+             "  synod-sim run watch-pauses --engine etcd --real\n"
              "  synod-sim run --engine paxos --seed 7 --mode liveness --trace run.jsonl\n"
              "  synod-sim run raft:42 --print > mine.txt; synod-sim run --scenario mine.txt\n"
              "\n"

@@ -12,12 +12,14 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/text/parse.h"
+#include "base/text/text.h"
 #include "base/text/unicode.h"
 #include "base/version.h"
 #include "lab/cmd/cmd.h"
 #include "lab/compare/library.h"
 #include "lab/real/etcd/etcd.h"
 #include "lab/scenario/resize.h"
+#include "lab/sim/sim.h"
 
 enum { BUILD_BYTES = 6 };
 
@@ -81,9 +83,17 @@ void cmd_build(char build[CMD_BUILD_MAX])
 
 /* ---- Engines and seeds ---- */
 
-static int parse_engine(const char *name, size_t size, const struct engine_ops **ret_engine,
-                        struct buf *error)
+static int parse_engine(const char *name, size_t size, bool real,
+                        const struct engine_ops **ret_engine, struct buf *error)
 {
+    if (bytes_equal(bytes_of(name, size), bytes_str(engine_name(&etcd_engine)))) {
+        if (!real) {
+            return TEXT_FAIL(error, ERR_UNSUPPORTED,
+                             "etcd runs only in synod-sim compare --real, run --real and suite");
+        }
+        *ret_engine = &etcd_engine;
+        return OK;
+    }
     for (uint32_t i = 0; engine_known(i) != NULL; i++) {
         const char *known = engine_name(engine_known(i));
         if (strlen(known) == size && memcmp(known, name, size) == 0) {
@@ -95,7 +105,7 @@ static int parse_engine(const char *name, size_t size, const struct engine_ops *
     for (uint32_t i = 0; engine_known(i) != NULL; i++) {
         ERR_IGNORE(buf_printf(error, "%s %s", i == 0 ? "" : ",", engine_name(engine_known(i))));
     }
-    return ERR_INVALID;
+    return cmd_wrong(error, "%s", real ? ", etcd" : "");
 }
 
 int cmd_engines(const char *list, const struct engine_ops **engines, uint32_t max,
@@ -118,13 +128,9 @@ int cmd_contestants(const char *list, bool real, const struct engine_ops **engin
     do {
         const struct engine_ops *engine = NULL;
         size_t size = strcspn(list, ",");
-        if (bytes_equal(bytes_of(list, size), bytes_str(engine_name(&etcd_engine)))) {
-            if (!real) {
-                return cmd_wrong(error, "etcd runs only in synod-sim compare --real");
-            }
-            engine = &etcd_engine;
-        } else if (parse_engine(list, size, &engine, error) != OK) {
-            return cmd_wrong(error, "%s, or all", real ? ", etcd" : "");
+        int err = parse_engine(list, size, real, &engine, error);
+        if (err != OK) {
+            return cmd_wrong(error, "%s", err == ERR_INVALID ? ", or all" : "");
         }
         for (uint32_t i = 0; i < count; i++) {
             if (engines[i] == engine) {
@@ -136,6 +142,25 @@ int cmd_contestants(const char *list, bool real, const struct engine_ops **engin
         list += size;
     } while (*list++ == ',');
     *ret_count = count;
+    return OK;
+}
+
+int cmd_etcd(const struct cmd_args *args, const struct engine_ops *const *engines, uint32_t count,
+             const char **ret_program, char *ret_version, struct buf *error)
+{
+    const char *program = NULL;
+    for (uint32_t i = 0; i < count; i++) {
+        if (engines[i] == &etcd_engine) {
+            program = cmd_given(args, "etcd") ? cmd_text(args, "etcd") : "etcd";
+        }
+    }
+    if (program == NULL && cmd_given(args, "etcd")) {
+        return cmd_wrong(error, "--etcd needs etcd among the engines: name it with -e");
+    }
+    if (program != NULL && etcd_version(program, ret_version, error) != OK) {
+        return cmd_wrong(error, "; give the path of etcd's server with --etcd FILE");
+    }
+    *ret_program = program;
     return OK;
 }
 
@@ -153,7 +178,7 @@ static int parse_seed(const char *text, const struct engine_ops **engine, uint64
                          text, UINT64_MAX);
     }
     *ret_seed = seed;
-    return colon == NULL ? OK : parse_engine(text, (size_t) (colon - text), engine, error);
+    return colon == NULL ? OK : parse_engine(text, (size_t) (colon - text), false, engine, error);
 }
 
 int cmd_plain_seed(const struct cmd_args *args, const char *flag, uint64_t *seed, struct buf *error)
@@ -235,6 +260,7 @@ int cmd_target_parse(const struct cmd_args *args, struct cmd_target *ret_target,
         .seed = word != NULL && !script ? word : cmd_text(args, "seed"),
         .engine = cmd_text(args, "engine"),
         .path = script ? word : cmd_text(args, "scenario"),
+        .real = strcmp(args->command, "run") == 0 && cmd_given(args, "real"),
     };
     if (cmd_given(args, "seed") && word != NULL && !script) {
         return cmd_wrong(error, "--seed %.80s and \"%.80s\": give only one seed",
@@ -249,8 +275,9 @@ int cmd_target_of(struct cmd_target_words words, struct swarm_options swarm,
     const char *word = words.seed;
     const char *name = words.engine;
     const struct engine_ops *wanted = NULL;
-    struct cmd_target t = {.path = words.path, .seed_set = word != NULL, .swarm = swarm};
-    if ((name != NULL && parse_engine(name, strlen(name), &wanted, error) != OK) ||
+    struct cmd_target t = {
+        .path = words.path, .seed_set = word != NULL, .swarm = swarm, .real = words.real};
+    if ((name != NULL && parse_engine(name, strlen(name), words.real, &wanted, error) != OK) ||
         (word != NULL && parse_seed(word, &t.engine, &t.seed, error) != OK)) {
         return ERR_INVALID;
     }
@@ -263,6 +290,9 @@ int cmd_target_of(struct cmd_target_words words, struct swarm_options swarm,
         return cmd_wrong(error,
                          "--mode and --beyond only apply to a scenario generated from a "
                          "seed; with --scenario, edit the file");
+    }
+    if (t.path == NULL && t.engine == &etcd_engine) {
+        return cmd_wrong(error, "etcd needs a script, because a seed draws settings that it lacks");
     }
     if (t.path == NULL && (word == NULL || t.engine == NULL)) {
         return cmd_wrong(error, "which run? %s",
@@ -305,6 +335,11 @@ int cmd_target_scenario(const struct cmd_target *target, struct scenario *ret_sc
         s.engine = target->engine;
         s.seed = target->seed_set ? target->seed : s.seed;
         err = scenario_check(&s, error);
+    }
+    if (err == OK && !target->real && sim_refusal(&s) != NULL) {
+        err = cmd_wrong(error, "%s", sim_refusal(&s));
+    } else if (err == OK && s.engine == &etcd_engine) {
+        etcd_drop_expectations(&s);
     }
     if (err != OK) {
         scenario_release(&s);
@@ -354,6 +389,10 @@ void cmd_target_print(const struct cmd_target *target, const char *command, FILE
         }
     } else {
         (void) fprintf(out, "%s:%" PRIu64, engine, target->seed);
+    }
+    if (target->etcd != NULL) {
+        (void) fputs(" --etcd ", out);
+        cmd_print_word(target->etcd, out);
     }
     if (target->swarm.nodes != 0) {
         (void) fprintf(out, " --nodes %u", target->swarm.nodes);

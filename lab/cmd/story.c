@@ -9,6 +9,7 @@
 #include "lab/cmd/cmd.h"
 #include "lab/cmd/report.h"
 #include "lab/run/measure.h"
+#include "lab/sim/sim.h"
 
 enum { NAME_WIDTH = 46, VALUE_WIDTH = 13, WRAP_COLUMN = 58 };
 
@@ -253,6 +254,8 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
     if (story->counts) {
         print_counts(r, out);
     }
-    print_command(story, story->real ? "see it simulated: " : "see it: ", "show",
-                  " --html run.html", out);
+    if (story->target->etcd == NULL && sim_refusal(s) == NULL) {
+        print_command(story, story->real ? "see it simulated: " : "see it: ", "show",
+                      " --html run.html", out);
+    }
 }

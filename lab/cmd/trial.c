@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "lab/cmd/cmd.h"
+#include "lab/real/evidence/crash_cause.h"
 
 enum { ERRORS_MAX = 64 * 1024 };
 
@@ -23,23 +24,12 @@ struct attempt {
 /* The line of what a dying process said that says most. */
 static void telling_line(int fd, char *text, size_t size)
 {
-    static const char *const telling[] = {"assertion failed", "ERROR:", "runtime error:", "fatal"};
     char said[ERRORS_MAX];
     ssize_t n = pread(fd, said, sizeof said - 1, 0);
-    const char *line = said;
     said[n > 0 ? n : 0] = '\0';
-    for (size_t i = 0; i < ARRAY_SIZE(telling); i++) {
-        const char *found = strstr(said, telling[i]);
-        if (found != NULL) {
-            while (found > said && found[-1] != '\n') {
-                found--;
-            }
-            line = found;
-            break;
-        }
-    }
-    size_t length = strcspn(line, "\n");
-    (void) snprintf(text, size, "%.*s", (int) length, line);
+    struct bytes line = crash_cause(bytes_str(said));
+    line = line.size > 0 ? line : bytes_of(said, strcspn(said, "\n"));
+    (void) snprintf(text, size, "%.*s", (int) line.size, (const char *) line.data);
 }
 
 void trial_judge(const struct pool_end *end, uint32_t limit_s, struct run_result *result)

@@ -68,7 +68,7 @@ static void run(const void *input, struct outcome *o)
         etcd_drop_expectations(&scenario);
     }
     if (i->options->run.real) {
-        compare_trial_real(&scenario, i->options, m);
+        compare_trial_real(&scenario, i->options, i->script->name, m);
     } else {
         compare_trial_sim(&scenario, m);
     }

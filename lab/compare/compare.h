@@ -90,9 +90,10 @@ bool compare_expected(const struct scenario *scenario, const struct measured *m)
 
 /* One trial in this process, in the simulator; seed and engine are those of the scenario. */
 void compare_trial_sim(const struct scenario *scenario, struct measured *ret_measured);
-/* The same on processes. What cannot be done here is a skipped trial, what fails a void one. */
+/* The same on processes. What cannot be done here is a skipped trial, what fails a void one. The
+ * evidence of a red one is kept under `name`. */
 void compare_trial_real(const struct scenario *scenario, const struct compare_options *o,
-                        struct measured *ret_measured);
+                        const char *name, struct measured *ret_measured);
 
 /* Returns whether real processes will skip a script on an engine, and adds the reason to `why`. */
 bool compare_skips(const struct compare_options *o, const struct compare_script *script,

@@ -234,6 +234,11 @@ static void print_reds(const struct comparison *c, FILE *out)
                         2, out);
         (void) fprintf(out, "  %s\n", command);
         free(command);
+        for (uint32_t k = 0; k < c->options->run.trials; k++) {
+            if (compare_trial(c, cell, k)->evidence[0] != '\0') {
+                (void) fprintf(out, "  evidence: %s\n", compare_trial(c, cell, k)->evidence);
+            }
+        }
     }
 }
 

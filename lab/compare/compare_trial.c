@@ -3,6 +3,7 @@
  */
 #include <math.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "lab/compare/compare.h"
@@ -14,6 +15,12 @@ enum { ERROR_MAX = 600 };
 
 void compare_trial_sim(const struct scenario *scenario, struct measured *ret_measured)
 {
+    const char *refusal = sim_refusal(scenario);
+    if (refusal != NULL) {
+        ret_measured->skipped = true;
+        (void) snprintf(ret_measured->text, sizeof ret_measured->text, "%s", refusal);
+        return;
+    }
     struct record record;
     record_init(&record, scenario, false);
     const struct run_hooks hooks = record_hooks(&record);
@@ -60,11 +67,12 @@ bool compare_skips(const struct compare_options *o, const struct compare_script 
 }
 
 void compare_trial_real(const struct scenario *scenario, const struct compare_options *o,
-                        struct measured *ret_measured)
+                        const char *name, struct measured *ret_measured)
 {
     struct real_options options = options_of(o);
     struct record record;
     struct buf error;
+    options.evidence = (struct evidence_place){o->run.evidence, name};
     buf_init(&error, ERROR_MAX);
     const struct scenario probed = probed_scenario(scenario);
     record_init(&record, &probed, true);
@@ -74,6 +82,7 @@ void compare_trial_real(const struct scenario *scenario, const struct compare_op
         no_verdict(&record, err, &error);
     }
     probed_measure(&record, ret_measured);
+    memcpy(ret_measured->evidence, record.result.evidence, sizeof ret_measured->evidence);
     if (o->netns) { /* its links count no bytes */
         ret_measured->values[MEASURE_BYTES] = NAN;
     }

@@ -176,7 +176,10 @@ static void on_message(void *ctx, const struct message *message, uint64_t send_u
 static void run_load(const struct cost *c, const struct scenario *s, struct outcome *o)
 {
     struct measured *m = xcalloc(1, sizeof *m);
-    compare_trial_real(s, &(struct compare_options){0}, m);
+    compare_trial_real(s, &(struct compare_options){.run.evidence = c->evidence}, "load", m);
+    if (m->evidence[0] != '\0') {
+        (void) fprintf(stderr, "evidence: %s\n", m->evidence);
+    }
     if (m->red || m->skipped || m->is_void) {
         (void) snprintf(o->failure, sizeof o->failure, "%s %.120s", m->property, m->text);
     }

@@ -21,6 +21,7 @@ struct cost {
     /* Processes under load; the values are of so many bytes. 0: the simulator. */
     uint32_t load_clients;
     uint32_t load_bytes;
+    const char *evidence; /* as in struct experiment_options */
 };
 
 /* Means of a write, except as said. */

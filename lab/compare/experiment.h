@@ -73,6 +73,7 @@ struct experiment_options {
     uint32_t chunk;      /* trials of one process, which may die or hang; 0: as many as is fast */
     uint32_t limit_s;    /* real time of a process; 0: POOL_LIMIT_S */
     const char *program; /* for commands */
+    const char *evidence; /* the folder for red trials on processes; NULL: none */
     bool (*progress)(void *ctx, uint64_t done, uint64_t total); /* false: stop; NULL: none */
     void *ctx;
 };

@@ -43,14 +43,14 @@ static void program_folder(char folder[PATH_TEXT_MAX])
 
 /* The scripts of the first place that has some, by name; `looked` tells where they were looked for.
  * To be freed by globfree in any case. */
-static void find_library(glob_t *ret_files, struct buf *looked)
+static void find_library(bool with_suite, glob_t *ret_files, struct buf *looked)
 {
     char folder[PATH_TEXT_MAX];
     program_folder(folder);
     *ret_files = (glob_t){0};
     for (uint32_t i = 0; i < ARRAY_SIZE(places) && ret_files->gl_pathc == 0; i++) {
         bool here = i < PLACES_HERE;
-        char place[2 * PATH_TEXT_MAX], pattern[2 * PATH_TEXT_MAX + sizeof ending + 2];
+        char place[2 * PATH_TEXT_MAX], pattern[2 * PATH_TEXT_MAX + sizeof ending + 8];
         (void) snprintf(place, sizeof place, "%s%s%s", here ? "" : folder, here ? "" : "/",
                         places[i]);
         char *real = realpath(place, NULL); /* commands name it: short */
@@ -60,6 +60,10 @@ static void find_library(glob_t *ret_files, struct buf *looked)
         ERR_IGNORE(buf_printf(looked, "%s%s", i == 0 ? "" : ", ", place));
         globfree(ret_files);
         (void) glob(pattern, 0, NULL, ret_files); /* none: the next place */
+        if (with_suite && ret_files->gl_pathc > 0) {
+            (void) sprintf(strrchr(pattern, '*'), "suite/*%s", ending);
+            (void) glob(pattern, GLOB_APPEND, NULL, ret_files); /* It need not have any. */
+        }
     }
 }
 
@@ -145,7 +149,7 @@ int library_load(char *const *words, uint32_t count, struct compare_script **ret
     struct buf looked;
     int err = OK;
     buf_init(&looked, 8 * PATH_TEXT_MAX);
-    find_library(&library, &looked);
+    find_library(count > 0, &library, &looked);
     if (library.gl_pathc > 0) {
         qsort((void *) library.gl_pathv, library.gl_pathc, sizeof *library.gl_pathv, by_name);
     }

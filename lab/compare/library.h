@@ -11,7 +11,7 @@
  * Loads scripts: each word is a file, or the name of one of the library; no words: all of the
  * library, by name. The library is lab/faults in the current directory, of the checkout that the
  * program was built in, or share/synod/fault where it is installed. Release with library_release,
- * also after an error.
+ * also after an error. The scripts in its subfolder suite/ are loaded only by name.
  * Errors: ERR_NOT_FOUND, ERR_INVALID (does not parse, twice the same), ERR_IO, ERR_LIMIT, with a
  * line that names the file and where it was looked for.
  */

@@ -136,18 +136,23 @@ static void take_values(const struct record *r, double *values)
 }
 
 /* Errors: those of real_execute, described in `error`. */
-static int execute(const struct scenario *s, bool real, struct outcome *o, struct buf *error)
+static int execute(const struct scenario *s, const struct script_run *run, struct outcome *o,
+                   struct buf *error)
 {
     struct record record;
     struct completion completion = {.record = &record};
     struct run_result *result = &record.result;
     int err = OK;
-    record_init(&record, s, real);
+    record_init(&record, s, run->real);
     struct run_hooks hooks = record_hooks(&record);
-    if (real) {
+    if (run->real) {
         struct real_options options;
         real_options_init(&options);
+        options.evidence = (struct evidence_place) {run->evidence, run->library};
         err = real_execute(s, &options, &hooks, result, error);
+        if (result->evidence[0] != '\0') {
+            (void) fprintf(stderr, "evidence: %s\n", result->evidence);
+        }
     } else {
         hooks.trace = (struct trace_sink) {.emit = follow, .ctx = &completion};
         sim_execute(s, &hooks, result);
@@ -174,7 +179,7 @@ static void run_trial(const void *input, struct outcome *o)
     buf_init(&error, ERROR_MAX);
     int err = script_load(run, &s, &error);
     s.seed = o->seed;
-    err = err == OK ? execute(&s, run->real, o, &error) : err;
+    err = err == OK ? execute(&s, run, o, &error) : err;
     if (err != OK && o->failure[0] == '\0') {
         (void) snprintf(o->failure, sizeof o->failure, "could not be run: %.*s", (int) error.size,
                         error.size == 0 ? "" : (const char *) error.data);

@@ -19,6 +19,7 @@ struct script_run {
     char text[SCRIPT_TEXT_MAX]; /* further lines for that script, or else a whole script */
     const struct engine_ops *engine;
     bool real;
+    const char *evidence; /* as in struct experiment_options */
 };
 
 /* The values of an outcome begin with those of enum measure. */

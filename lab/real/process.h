@@ -27,7 +27,7 @@ struct processes_options {
     struct link_layer *links;
     const uint16_t *peer_ports; /* by node - 1 */
     const uint16_t *client_ports;
-    /* The process of a node ended: status as waitpid gives it, `said`: end of its log, one line. */
+    /* The process of a node ended: status as waitpid gives it, `said` as process_said does. */
     void (*on_exit)(void *ctx, uint32_t node, int status, const char *said);
     void *ctx;
 };

@@ -46,7 +46,8 @@ struct process_command {
 };
 MUST_USE int process_spawn(const struct process_command *c, pid_t *ret_pid, struct buf *error);
 
-/* The end of what is in a log from `offset` on, as one line; a text that the caller frees. */
+/* Reads a log from `offset` on. Returns the cause of a crash, or otherwise the end, as one line
+ * that the caller frees. */
 char *process_said(const char *log, uint64_t offset);
 
 #endif

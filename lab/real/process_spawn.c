@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/socket.h>
@@ -20,6 +21,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "lab/real/evidence/crash_cause.h"
 #include "lab/real/process_internal.h"
 
 /* Ports of servers are taken from here: the system hands out higher ones. */
@@ -184,17 +186,18 @@ char *process_said(const char *log, uint64_t offset)
 {
     char text[SAID_MAX + 1];
     size_t size = 0;
-    FILE *f = fopen(log, "re");
-    if (f != NULL) {
-        if (fseeko(f, 0, SEEK_END) == 0) {
-            uint64_t end = (uint64_t) u64_max((uint64_t) ftello(f), offset);
-            uint64_t from = u64_max(offset, end > SAID_MAX ? end - SAID_MAX : 0);
-            if (fseeko(f, (off_t) from, SEEK_SET) == 0) {
-                size = fread(text, 1, SAID_MAX, f);
-            }
-        }
-        (void) fclose(f);
+    int fd = open(log, O_RDONLY | O_CLOEXEC);
+    off_t end = lseek(fd, 0, SEEK_END);
+    uint8_t *all =
+        end > (off_t) offset ? mmap(NULL, (size_t) end, PROT_READ, MAP_PRIVATE, fd, 0) : MAP_FAILED;
+    if (all != MAP_FAILED) {
+        const struct bytes output = bytes_of(all + offset, (size_t) end - offset);
+        const struct bytes cause = crash_cause(output);
+        size = u64_min(cause.size > 0 ? cause.size : output.size, SAID_MAX);
+        memcpy(text, cause.size > 0 ? cause.data : all + end - size, size);
+        (void) munmap(all, (size_t) end);
     }
+    (void) close(fd); /* -1 does no harm */
     while (size > 0 && text[size - 1] == '\n') {
         size--;
     }

@@ -265,6 +265,17 @@ static void tell(struct real *r)
 
 /* The world. */
 
+void real_note(struct real *r, struct timeline_entry entry)
+{
+    entry.time_us = real_now_us(r);
+    timeline_add(&r->evidence.timeline, entry);
+}
+
+static void on_message(void *ctx, struct timeline_entry entry)
+{
+    real_note(ctx, entry);
+}
+
 static void call(struct world *w, const struct run_call *call)
 {
     struct real *r = (struct real *) w;
@@ -325,6 +336,7 @@ void real_begin(struct real *r)
                                          .tls = r->tls,
                                          .foreign = r->etcd,
                                          .on_answer = on_answer,
+                                         .on_message = on_message,
                                          .ctx = r};
     int err = real_calls_new(r->loop, &o, &r->calls, r->error);
     if (err != OK) {
@@ -334,7 +346,8 @@ void real_begin(struct real *r)
     real_events(r); /* what is known now began before time 0 */
     real_count_begin(r);
     r->start_us = uv_hrtime() / 1000;
-    r->run = run_new(r->scenario, &r->world, r->hooks, r->result);
+    evidence_begin(&r->evidence);
+    r->run = run_new(r->scenario, &r->world, &r->evidence.hooks, r->result);
     run_begun(r->run);
     for (uint32_t i = 1; i <= scenario_founders(r->scenario); i++) {
         r->nodes[i].member = i;
@@ -456,6 +469,7 @@ static void release(struct real *r)
     for (uint32_t i = 0; i < r->reserved_count; i++) {
         (void) close(r->reserved[i]); /* -1 does no harm */
     }
+    evidence_release(&r->evidence);
     arena_release(&r->arena);
     free(r->events);
     free(r->handles);
@@ -501,7 +515,7 @@ static int execute(const struct scenario *scenario, const struct real_options *o
 {
     struct real *r = real_new(scenario);
     r->options = options;
-    r->hooks = hooks;
+    evidence_init(&r->evidence, hooks);
     r->result = result;
     r->error = error;
     int err = make_folder(r);
@@ -518,6 +532,7 @@ static int execute(const struct scenario *scenario, const struct real_options *o
     err = uv_loop_close(r->loop);
     ASSERT(err == 0);
     err = r->err;
+    evidence_keep(&r->evidence, options->evidence, scenario, r->folder, result);
     release(r);
     return err;
 }

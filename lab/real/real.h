@@ -21,6 +21,7 @@
 #define SYNOD_LAB_REAL_REAL_H
 
 #include "base/buf.h"
+#include "lab/real/evidence/evidence.h"
 #include "lab/run/result.h"
 
 struct real_options {
@@ -35,6 +36,7 @@ struct real_options {
     /* about once a second: what is going on; false stops the run. NULL: none */
     bool (*progress)(void *ctx, uint64_t now_us, const char *what);
     void *ctx;
+    struct evidence_place evidence; /* where a red run is kept */
     int announce_fd; /* if above 0, the address of the live page is written there at time 0 */
 };
 

@@ -38,20 +38,22 @@ struct real_calls {
     struct sender callers[RUN_CALLERS_MAX];
 };
 
+#define MESSAGES(name) &api__##name##_request__descriptor, &api__##name##_response__descriptor
+
 static const struct {
     const char *path;
-    const ProtobufCMessageDescriptor *response;
+    const ProtobufCMessageDescriptor *request, *response;
 } methods[] = {
-    [TAG_PUT] = {CLIENT_PUT, &api__put_response__descriptor},
-    [TAG_DELETE] = {CLIENT_DELETE, &api__delete_range_response__descriptor},
-    [TAG_TXN] = {CLIENT_TXN, &api__txn_response__descriptor},
-    [TAG_COMPACT] = {CLIENT_COMPACT, &api__compaction_response__descriptor},
-    [TAG_RANGE] = {CLIENT_RANGE, &api__range_response__descriptor},
-    [TAG_LEASE_GRANT] = {CLIENT_LEASE_GRANT, &api__lease_grant_response__descriptor},
-    [TAG_LEASE_REVOKE] = {CLIENT_LEASE_REVOKE, &api__lease_revoke_response__descriptor},
-    [TAG_LEASE_TTL] = {CLIENT_LEASE_TTL, &api__lease_time_to_live_response__descriptor},
-    [TAG_LEASE_LIST] = {CLIENT_LEASE_LIST, &api__lease_leases_response__descriptor},
-    [TAG_LEASE_RENEW] = {CLIENT_LEASE_KEEP_ALIVE, &api__lease_keep_alive_response__descriptor},
+    [TAG_PUT] = {CLIENT_PUT, MESSAGES(put)},
+    [TAG_DELETE] = {CLIENT_DELETE, MESSAGES(delete_range)},
+    [TAG_TXN] = {CLIENT_TXN, MESSAGES(txn)},
+    [TAG_COMPACT] = {CLIENT_COMPACT, MESSAGES(compaction)},
+    [TAG_RANGE] = {CLIENT_RANGE, MESSAGES(range)},
+    [TAG_LEASE_GRANT] = {CLIENT_LEASE_GRANT, MESSAGES(lease_grant)},
+    [TAG_LEASE_REVOKE] = {CLIENT_LEASE_REVOKE, MESSAGES(lease_revoke)},
+    [TAG_LEASE_TTL] = {CLIENT_LEASE_TTL, MESSAGES(lease_time_to_live)},
+    [TAG_LEASE_LIST] = {CLIENT_LEASE_LIST, MESSAGES(lease_leases)},
+    [TAG_LEASE_RENEW] = {CLIENT_LEASE_KEEP_ALIVE, MESSAGES(lease_keep_alive)},
 };
 
 /* Their codes alone do not tell them apart. */
@@ -149,6 +151,16 @@ void real_calls_watched(struct run *run, uint32_t stream, const struct client_re
     arena_release(&arena);
 }
 
+static void note(const struct sender *c, int32_t endpoint, const ProtobufCMessageDescriptor *type,
+                 struct bytes content)
+{
+    const struct real_calls_options *o = &c->calls->options;
+    if (o->on_message != NULL) {
+        o->on_message(o->ctx, (struct timeline_entry){0, (uint32_t) (endpoint + 1), "client", c->id,
+                                                      type, content});
+    }
+}
+
 static void on_done(void *ctx, const struct client_result *r)
 {
     struct sender *c = ctx;
@@ -156,6 +168,8 @@ static void on_done(void *ctx, const struct client_result *r)
     ProtobufCMessage *response = NULL;
     int err = err_of(c, r);
     c->via = NULL;
+    note(c, r->endpoint, err == OK ? c->response : NULL,
+         err == OK ? blob_bytes(r->message) : bytes_str(r->text));
     if (err == OK) {
         arena_reset(&calls->arena);
         err = pb_unpack(c->response, blob_bytes(r->message), &calls->arena, &response);
@@ -215,6 +229,15 @@ static const ProtobufCMessageDescriptor *encode(const struct run_call *call,
     return &api__configuration_response__descriptor;
 }
 
+static const ProtobufCMessageDescriptor *request_type_of(const struct run_call *call)
+{
+    if (call->change != NULL) {
+        return call->change->id == 0 ? &api__configuration_request__descriptor
+                                     : &api__change_request__descriptor;
+    }
+    return methods[call->tag].request;
+}
+
 void real_calls_begin(struct real_calls *calls, const struct run_call *call)
 {
     struct sender *c = &calls->callers[call->client];
@@ -226,6 +249,7 @@ void real_calls_begin(struct real_calls *calls, const struct run_call *call)
                                      .on_done = on_done,
                                      .ctx = c};
     c->response = encode(call, &request);
+    note(c, request.endpoint, request_type_of(call), blob_bytes(request.message));
     c->writes = call->writes;
     c->via = repeats ? c->again : c->once;
     c->call = client_call(c->via, &request);
@@ -236,6 +260,7 @@ void real_calls_cancel(struct real_calls *calls, uint32_t client)
 {
     struct sender *c = &calls->callers[client];
     if (c->via != NULL) {
+        note(c, client_call_endpoint(c->via, c->call), NULL, bytes_str("gives up"));
         client_cancel(c->via, c->call);
         c->via = NULL;
     }

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "lab/real/evidence/timeline.h"
 #include "lab/run/run.h"
 #include "net/tls/tls_channel.h"
 
@@ -28,6 +29,8 @@ struct real_calls_options {
      * write that was sent is not applied. */
     bool foreign;
     void (*on_answer)(void *ctx, uint32_t client, const struct run_answer *answer);
+    /* It sees each request, answer and failure, without a time. May be NULL. */
+    void (*on_message)(void *ctx, struct timeline_entry entry);
     void *ctx;
 };
 

@@ -15,6 +15,7 @@
 #include "lab/real/proxy.h"
 #include "lab/real/real_internal.h"
 #include "lab/support/auth_make.h"
+#include "net/http/grpc.h"
 #include "net/tls/tls_issue.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
@@ -22,6 +23,7 @@
 
 enum {
     ASK_TIMEOUT_MS = 2000,
+    DEFRAGMENT_TIMEOUT_MS = 60000,
     READ_AGAIN_US = 20000,
     BACKOFF_MIN_MS = 5,
     BACKOFF_MAX_MS = 100,
@@ -363,6 +365,32 @@ bool real_transfer(struct real *r, uint32_t to)
     ERR_IGNORE((int) client_call(r->asker, &request)); /* its number: never cancelled */
     blob_unref(request.message);
     return true;
+}
+
+/* A fault may cut the call short, but a store that lacks it cannot run the script. */
+static void on_defragmented(void *ctx, const struct client_result *result)
+{
+    const struct real_node *n = ctx;
+    char *text = process_text("defrag %s%s", result->outcome == CLIENT_OK ? "done" : "failed: ",
+                              result->outcome == CLIENT_OK ? "" : result->text);
+    real_note(n->real, (struct timeline_entry){.node = n->id, .content = bytes_str(text)});
+    if (result->status == GRPC_UNIMPLEMENTED) {
+        real_abort(n->real, ERR_UNSUPPORTED, "node %u: %s", n->id, text);
+    }
+    free(text);
+}
+
+void real_defragment(struct real *r, uint32_t node)
+{
+    const struct client_request request = {
+        .path = CLIENT_DEFRAGMENT,
+        .message = pb_blob(&API_NEW(DefragmentRequest, defragment_request)->base),
+        .timeout_ms = DEFRAGMENT_TIMEOUT_MS,
+        .endpoint = (int32_t) node - 1,
+        .on_done = on_defragmented,
+        .ctx = &r->nodes[node]};
+    ERR_IGNORE((int) client_call(r->asker, &request)); /* its number: never cancelled */
+    blob_unref(request.message);
 }
 
 /* Ready. */

@@ -135,6 +135,9 @@ bool real_fault(struct world *w, uint32_t node, const struct scenario_step *step
         return true;
     case STEP_TRANSFER:
         return real_transfer(r, node);
+    case STEP_DEFRAG:
+        real_defragment(r, node);
+        return true;
     case STEP_DISK_SLOW: /* so many times what the scenario's disk takes */
         atomic_store(&page->sync_delay_us,
                      default_sync_delay(r->scenario) +

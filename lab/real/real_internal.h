@@ -69,7 +69,7 @@ struct real {
     struct world world; /* first: the run has a pointer to it */
     const struct scenario *scenario;
     const struct real_options *options;
-    const struct run_hooks *hooks;
+    struct evidence evidence; /* It has the hooks of the run. */
     struct run_result *result;
     struct buf *error; /* of the caller */
     int err;           /* not OK: no verdict */
@@ -118,6 +118,8 @@ struct real {
 
 /* real.c */
 uint64_t real_now_us(const struct real *r); /* since time 0 */
+/* Adds the entry to the timeline, with the current time. */
+void real_note(struct real *r, struct timeline_entry entry);
 /* It cannot go on: the error line is what `format` makes of it; the first one stays. */
 void real_abort(struct real *r, int err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -139,6 +141,7 @@ void real_ask(struct world *w, uint32_t node);
 void real_ask_members(struct real *r, uint32_t node); /* raises `listed` if the node answers */
 /* Asks the leader to hand over. False: nobody leads, or `to` does. */
 bool real_transfer(struct real *r, uint32_t to);
+void real_defragment(struct real *r, uint32_t node); /* does not wait for the answer */
 bool real_disk_failed(struct real *r, uint32_t node); /* as it was told to: the node is to stop */
 
 /* real_member.c */

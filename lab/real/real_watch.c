@@ -18,6 +18,7 @@ enum { WAITING_MAX = 16 }; /* a create and a cancel for each watcher, at least *
 struct real_stream {
     struct real *real;
     uint32_t number;
+    uint32_t node;
     uv_loop_t loop;
     struct client *client;
     uint64_t call; /* 0: the first request will begin it */
@@ -25,6 +26,12 @@ struct real_stream {
     struct blob *waiting[WAITING_MAX]; /* requests; the library takes them after the first answer */
     uint32_t waiting_count;
 };
+
+static void note(const struct real_stream *s, const ProtobufCMessageDescriptor *type,
+                 struct bytes content)
+{
+    real_note(s->real, (struct timeline_entry){0, s->node, "stream", s->number, type, content});
+}
 
 static void on_message(void *ctx, const struct client_result *result)
 {
@@ -35,13 +42,14 @@ static void on_message(void *ctx, const struct client_result *result)
     }
     s->waiting_count = 0;
     s->credit -= s->credit > 0 ? 1 : 0;
+    note(s, &api__watch_response__descriptor, blob_bytes(result->message));
     real_calls_watched(s->real->run, s->number, result);
 }
 
 static void on_done(void *ctx, const struct client_result *result)
 {
     const struct real_stream *s = ctx;
-    (void) result;
+    note(s, NULL, bytes_str(result->text[0] != '\0' ? result->text : "ends"));
     run_stream_ended(s->real->run, s->number);
 }
 
@@ -66,7 +74,7 @@ void real_watch(struct world *w, uint32_t stream, uint32_t node, struct caller c
     struct real *r = (struct real *) w;
     struct real_stream *s = xmalloc(sizeof *s);
     struct client_options o;
-    *s = (struct real_stream){.real = r, .number = stream, .credit = UINT64_MAX};
+    *s = (struct real_stream){.real = r, .number = stream, .node = node, .credit = UINT64_MAX};
     client_options_init(&o);
     o.endpoints = &r->endpoints[node - 1];
     o.endpoints_count = 1;
@@ -79,12 +87,14 @@ void real_watch(struct world *w, uint32_t stream, uint32_t node, struct caller c
     ASSERT(err == OK);
     real_stream_free(r->streams[stream]);
     r->streams[stream] = s;
+    note(s, NULL, bytes_str("opens"));
 }
 
 void real_send(struct world *w, uint32_t stream, const Api__WatchRequest *request)
 {
     struct real_stream *s = ((struct real *) w)->streams[stream];
     struct blob *message = pb_blob(&request->base);
+    note(s, &api__watch_request__descriptor, blob_bytes(message));
     if (request->request_union_case == API__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST) {
         ERR_IGNORE(client_send(s->client, s->call, message)); /* it need not be answered */
     } else if (s->call == 0) {

@@ -124,6 +124,7 @@ struct measured {
     char property[SCENARIO_PROPERTY_MAX];
     char text[768];
     uint64_t seed;
+    char evidence[RUN_EVIDENCE_SIZE]; /* see struct run_result */
     uint64_t writes, reads;  /* acknowledged writes and linearizable reads of the whole run */
     double values[MEASURES]; /* NAN: does not apply */
     double sites[SITE_VALUES];

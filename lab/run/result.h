@@ -100,6 +100,8 @@ enum run_counter {
 
 const char *run_count_text(uint32_t count);
 
+enum { RUN_EVIDENCE_SIZE = 512 };
+
 /* Plain data: may be copied, and sent through a pipe. */
 struct run_result {
     bool red;
@@ -131,6 +133,7 @@ struct run_result {
     uint64_t cpu_leader_us; /* of each node while it led; 0 in the simulator */
     uint64_t warm_cpu_leader_us; /* the part of cpu_leader_us that falls into the warm-up */
     uint64_t marks[MARKS];
+    char evidence[RUN_EVIDENCE_SIZE]; /* see evidence_keep; "" in the simulator */
 };
 
 /* A void run has broken no property, but has missed what its script requires. That is an error of

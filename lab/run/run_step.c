@@ -21,6 +21,7 @@ static const struct {
     [STEP_SLOW] = {COUNT_SLOW_NODES, 0, ANY_NODE, 0},
     [STEP_TRANSFER] = {COUNT_TRANSFERS, 0, ANY_NODE, 0},
     [STEP_RELOAD] = {0, 0, NODE_UP, 0},
+    [STEP_DEFRAG] = {0, 0, NODE_UP, 0},
     [STEP_DISK_SLOW] = {COUNT_SLOW_DISKS, 0, ANY_NODE, DISK_FAULT_SLOW},
     [STEP_DISK_DELAY] = {COUNT_SLOW_DISKS, 0, ANY_NODE, DISK_FAULT_SLOW},
     [STEP_DISK_HANG] = {COUNT_HUNG_DISKS, 0, ANY_NODE, DISK_FAULT_HANG},
@@ -183,7 +184,8 @@ static bool fault(struct run *r, const struct scenario_step *step, uint32_t node
     bool possible = need == ANY_NODE || (need == NODE_UP) == r->nodes[node].up;
     bool ends = ends_fault(step);
     if (!possible || !r->world->ops->fault(r->world, node, step, run_now(r) + step->for_us)) {
-        return !scenario_step_harms(step->kind); /* a transfer to the leader has nothing to do */
+        /* A transfer to the leader has nothing to do, but a defragmentation has been missed. */
+        return !scenario_step_harms(step->kind) && step->kind != STEP_DEFRAG;
     }
     const struct run_effect effect = {.links = run_link_bit(node, node),
                                       .counter = ends ? 0 : faults[step->kind].count,

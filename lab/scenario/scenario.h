@@ -87,6 +87,7 @@ struct scenario_span {
     X(DOWNGRADE, "downgrade NODE", "downgrade", NONE, HARMS | LEADER)                              \
     X(RAISE, "raise NODE", "raise", NONE, LEADER)    /* the format; NODE is asked first */         \
     X(RELOAD, "reload NODE", "reload", NONE, LEADER) /* low limits; the next one ends them */      \
+    X(DEFRAG, "defrag NODE", "defrag", NONE, LEADER) /* only on real processes */                  \
     X(CUT, "cut LINK", "cut", JOIN, HARMS)           /* what is sent is lost */                    \
     X(JOIN, "join LINK", "join", NONE, 0)            /* ends CUT, CLOG and QUALITY */              \
     X(CLOG, "clog LINK FOR", "clog", NONE, HARMS)    /* what is sent arrives after its end */      \
@@ -368,6 +369,7 @@ struct scenario {
     uint64_t timeout_us; /* of a call */
     uint8_t sticky;      /* enum scenario_switch: a client stays at its node until a call fails */
     uint8_t probes;      /* enum scenario_switch; see lab/run/workloads/probes.c */
+    uint8_t progress;    /* enum scenario_switch; see lab/run/workloads/run_watcher.h */
     uint32_t mix[SCENARIO_OPS];
     uint32_t retry_percent; /* of calls without an answer that are retried elsewhere: `retry 50%`
                                on the clients line */

@@ -119,6 +119,7 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         {o[OPTION_GRPC] == 0 && (o[OPTION_FLOOD] | o[OPTION_FLOOD_LEASE] | o[OPTION_LISTERS] |
                                  o[OPTION_HEALTH_CHECK] | o[OPTION_PIPE_FAULTS]) != 0,
          "option: floods, listers, health checks and pipe faults require `option grpc on`"},
+        {s->progress == SWITCH_ON && s->streams == 0, "progress on: there are no streams to watch"},
         {s->reads_local && s->clients == 0, "reads local: there are no clients to read"},
         {s->reads_local && s->mix[SCENARIO_OP_GET] == 0,
          "reads local: there are no gets in the mix"},

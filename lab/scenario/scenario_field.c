@@ -47,6 +47,7 @@ const struct field scenario_fields[] = {
     {"clients", "users", UNIT_COUNT, IN(users), 1, SCENARIO_USERS_MAX, true},
     {"clients", "sticky", UNIT_STICKY, IN(sticky), SWITCH_OFF, STICKY_LEADER, true},
     {"clients", "probes", UNIT_REORDER, IN(probes), SWITCH_OFF, SWITCH_ON, true},
+    {"clients", "progress", UNIT_REORDER, IN(progress), SWITCH_OFF, SWITCH_ON, true},
 #define X(name, word) {"mix", word, UNIT_COUNT, IN(mix[SCENARIO_OP_##name]), 0, MILLION, true},
     SCENARIO_OP_MAP(X)
 #undef X

@@ -15,7 +15,10 @@
 
 #include "lab/run/result.h"
 
-/* engine must be set and scenario_check OK (asserted). hooks NULL: none. */
+/* Returns why the scenario needs real processes, or NULL if it can be simulated. */
+const char *sim_refusal(const struct scenario *scenario);
+
+/* engine must be set, scenario_check OK and sim_refusal NULL (asserted). hooks NULL: none. */
 void sim_execute(const struct scenario *scenario, const struct run_hooks *hooks,
                  struct run_result *ret_result);
 

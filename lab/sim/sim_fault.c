@@ -4,6 +4,16 @@
 #include "base/assert.h"
 #include "lab/sim/sim_internal.h"
 
+const char *sim_refusal(const struct scenario *scenario)
+{
+    for (uint32_t i = 0; i < scenario->steps_count; i++) {
+        if (scenario->steps[i].kind == STEP_DEFRAG) {
+            return "defrag: a simulated disk cannot be defragmented; run the script with --real";
+        }
+    }
+    return NULL;
+}
+
 void sim_link(struct world *w, uint32_t from, uint32_t to, const struct link_state *state)
 {
     struct sim *sim = (struct sim *) w;

@@ -193,7 +193,8 @@ TEST(test_swarm_domains_are_independent)
  * acknowledged, and no run could be judged. A node that keeps low limits may not settle in time. */
 static bool is_drawn(uint32_t kind)
 {
-    return kind != STEP_DISK_DELAY && kind != STEP_DISK_LIE && kind != STEP_RELOAD;
+    return kind != STEP_DISK_DELAY && kind != STEP_DISK_LIE && kind != STEP_RELOAD &&
+           kind != STEP_DEFRAG;
 }
 
 /* S4: every kind of step comes up, every engine-wide flag in both positions, and what makes the

@@ -44,7 +44,8 @@ static void add_engine(struct experiment *e, const struct engine_ops *engine)
         const struct cost c = {.engine = engine,
                                .nodes = 5,
                                .load_clients = LOADS[i].clients,
-                               .load_bytes = LOADS[i].bytes};
+                               .load_bytes = LOADS[i].bytes,
+                               .evidence = e->options->evidence};
         experiment_add(e, &c, experiment_trials(e, 1, LOADS[i].quick ? 1 : 0), engine_name(engine),
                        "%s", LOADS[i].name);
     }

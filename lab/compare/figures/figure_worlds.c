@@ -46,6 +46,7 @@ static void plan(struct experiment *e)
             experiment_add(e, &run, experiment_trials(e, TRIALS_SIMULATED, 1),
                            row_of(run.engine, false, row), "%s", SCRIPTS[i].name);
             run.real = true;
+            run.evidence = e->options->evidence;
             experiment_add(e, &run, e->options->real ? experiment_trials(e, TRIALS_REAL, 1) : 0,
                            row_of(run.engine, true, row), "%s", SCRIPTS[i].name);
         }

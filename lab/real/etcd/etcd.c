@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/mem.h"
 #include "consensus/engine.h"
 #include "lab/real/process_internal.h"
 
@@ -69,7 +70,7 @@ char *etcd_command(const struct processes_options *o, uint32_t node)
 {
     const uint64_t *options = o->scenario->options;
     char *command = process_text(
-        "etcd --name=n%u --logger=zap --log-level=error --election-timeout=%" PRIu64
+        "etcd --name=n%u --logger=zap --election-timeout=%" PRIu64
         " --heartbeat-interval=%" PRIu64 " --pre-vote=%s --listen-client-urls=http://127.0.0.1:%u "
         "--advertise-client-urls=http://127.0.0.1:%u --listen-peer-urls=http://127.0.0.1:%u "
         "--initial-advertise-peer-urls=http://127.0.0.1:%u --initial-cluster",
@@ -82,6 +83,15 @@ char *etcd_command(const struct processes_options *o, uint32_t node)
         free(command);
         command = longer;
     }
+    struct scenario plain;
+    scenario_init(&plain, NULL, 0);
+    if (options[OPTION_TRIM_KEEP] != plain.options[OPTION_TRIM_KEEP]) { /* etcd ignores 0. */
+        char *longer = process_text("%s --snapshot-count=%" PRIu64, command,
+                                    u64_max(options[OPTION_TRIM_KEEP], 1));
+        free(command);
+        command = longer;
+    }
+    scenario_release(&plain);
     return command;
 }
 
@@ -103,6 +113,7 @@ static bool can_take(const struct scenario_step *step)
     case STEP_PAUSE:
     case STEP_SLOW:
     case STEP_TRANSFER:
+    case STEP_DEFRAG:
     case STEP_CUT:
     case STEP_JOIN:
     case STEP_CLOG:
@@ -126,7 +137,8 @@ static const char *foreign_setting(const struct scenario *s, const struct scenar
 #undef X
     };
     for (uint32_t i = 0; i < SCENARIO_OPTIONS; i++) {
-        bool passed = i == OPTION_ELECTION || i == OPTION_HEARTBEAT || i == OPTION_PRE_VOTE;
+        bool passed = i == OPTION_ELECTION || i == OPTION_HEARTBEAT || i == OPTION_PRE_VOTE ||
+                      i == OPTION_TRIM_KEEP;
         if (!passed && s->options[i] != plain->options[i] &&
             process_option_supported((enum scenario_option) i)) {
             return words[i];
@@ -174,7 +186,8 @@ void etcd_drop_expectations(struct scenario *s)
     uint32_t kept = 0;
     for (uint32_t i = 0; i < s->requirements_count; i++) {
         const struct scenario_requirement q = s->requirements[i];
-        if (q.kind == REQUIRE_FAULTS || q.kind == REQUIRE_LEADER_AT) {
+        if (q.kind == REQUIRE_FAULTS || q.kind == REQUIRE_LEADER_AT ||
+            (q.kind == REQUIRE_CONDITION && q.when.kind == WHEN_STOPS)) {
             s->requirements[kept++] = q;
         }
     }

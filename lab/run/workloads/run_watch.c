@@ -175,7 +175,7 @@ static void cancel(struct run *r, struct run_stream *s, struct run_watcher *w)
 
 static void ask_progress(struct run *r, const struct run_stream *s)
 {
-    if (!r->world->foreign) {
+    if (!r->world->foreign || r->scenario->progress == SWITCH_ON) {
         SEND(r, s, PROGRESS,
              .progress_request = API_NEW(WatchProgressRequest, watch_progress_request));
     }

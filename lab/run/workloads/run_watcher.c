@@ -237,7 +237,10 @@ static void take_progress(struct run *r, struct run_watcher *w, int64_t revision
 /* It will go on at the oldest revision that is left. */
 static void take_compacted(struct run *r, struct run_watcher *w, int64_t revision)
 {
-    if (run_watcher_require(r, w, w->next.revision < revision && revision <= r->ledger->compacted,
+    /* After a snapshot, etcd forgets the progress that it has reported. */
+    bool forgets = r->world->foreign && r->scenario->progress == SWITCH_ON;
+    int64_t needed = forgets ? w->start : w->next.revision;
+    if (run_watcher_require(r, w, needed < revision && revision <= r->ledger->compacted,
                             "ends for a compaction without cause")) {
         w->state = w->cancels ? WATCHER_FREE : WATCHER_WANTED;
         w->next = (struct ledger_cell) {revision, 0};
@@ -270,7 +273,10 @@ static void take(struct run *r, struct run_watcher *w, const Api__WatchResponse 
         take_events(r, w, response);
     } else {
         take_events(r, w, response);
-        take_progress(r, w, r->world->foreign ? cell_from(w->next, 0).revision - 1 : revision);
+        int64_t seen = cell_from(w->next, 0).revision - 1;
+        bool notifies =
+            r->scenario->progress == SWITCH_ON && response->n_events == 0 && revision > seen;
+        take_progress(r, w, r->world->foreign && !notifies ? seen : revision);
     }
 }
 

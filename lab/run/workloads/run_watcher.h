@@ -5,7 +5,8 @@
  * in between hold nothing for it.
  *
  * On a foreign store, only events move a watcher. etcd's headers may be ahead of its events, its
- * gRPC proxy ignores progress requests, and it may leave out a previous value.
+ * gRPC proxy ignores progress requests, and it may leave out a previous value. With
+ * `progress on`, such a store is asked for progress, and a notification moves a watcher forwards.
  */
 #ifndef SYNOD_LAB_RUN_WORKLOADS_RUN_WATCHER_H
 #define SYNOD_LAB_RUN_WORKLOADS_RUN_WATCHER_H
