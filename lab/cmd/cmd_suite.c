@@ -65,7 +65,7 @@ static enum verdict run_trials(struct suite *s, struct buf *error)
             (void) printf("VOID: %.*s\n", (int) error->size, (const char *) error->data);
             return VERDICT_VOID;
         }
-        uint64_t answered = r.length_counts[COUNT_WRITES_OK] + r.length_counts[COUNT_READS_OK];
+        uint64_t answered = r.counts[COUNT_WRITES_OK] + r.counts[COUNT_READS_OK];
         answers += answered;
         if (run_is_void(&r) || run_is_undecided(&r) || (!r.red && answered == 0)) {
             voids++;

@@ -283,7 +283,8 @@ static void take_etcd_status(struct real *r, uint32_t node, const Api__StatusRes
     }
     if (r->run != NULL) {
         run_status(r->run, node,
-                   &(struct run_status){.commit = status->raftindex,
+                   &(struct run_status){.busy = r->nodes[node].defrags > 0,
+                                        .commit = status->raftindex,
                                         .applied = status->raftappliedindex,
                                         .durable = status->raftappliedindex,
                                         .hash = (uint64_t) status->header->revision});
@@ -304,7 +305,7 @@ static void on_status(void *ctx, const struct client_result *result)
         return;
     }
     run_status(r->run, n->id,
-               &(struct run_status){.busy = real_disk_failed(r, n->id),
+               &(struct run_status){.busy = real_disk_failed(r, n->id) || n->defrags > 0,
                                     .commit = answer->raftindex,
                                     .applied = answer->raftappliedindex,
                                     .durable = answer->synod_durable_index,
@@ -370,7 +371,8 @@ bool real_transfer(struct real *r, uint32_t to)
 /* A fault may cut the call short, but a store that lacks it cannot run the script. */
 static void on_defragmented(void *ctx, const struct client_result *result)
 {
-    const struct real_node *n = ctx;
+    struct real_node *n = ctx;
+    n->defrags--;
     char *text = process_text("defrag %s%s", result->outcome == CLIENT_OK ? "done" : "failed: ",
                               result->outcome == CLIENT_OK ? "" : result->text);
     real_note(n->real, (struct timeline_entry){.node = n->id, .content = bytes_str(text)});
@@ -389,6 +391,7 @@ void real_defragment(struct real *r, uint32_t node)
         .endpoint = (int32_t) node - 1,
         .on_done = on_defragmented,
         .ctx = &r->nodes[node]};
+    r->nodes[node].defrags++;
     ERR_IGNORE((int) client_call(r->asker, &request)); /* its number: never cancelled */
     blob_unref(request.message);
 }

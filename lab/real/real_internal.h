@@ -42,6 +42,7 @@ struct real_node {
     struct trace_read *trace;
     bool answers;            /* a linearizable read, before the run begins */
     bool asked;              /* an answer is under way */
+    uint32_t defrags;        /* The run does not settle while such calls are open. */
     bool failing;            /* a call to its disk is to fail: then it must stop */
     uint64_t failed_base;    /* calls that had failed before */
     uint64_t failed_us;      /* when the call was seen to have failed; 0: not yet */

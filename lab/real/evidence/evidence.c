@@ -135,13 +135,14 @@ static bool keep_log(const char *logs, uint32_t node, const char *folder)
 }
 
 /* The whole texts are first written beside the logs, where they vanish with the run. */
-static bool keep_clients(const struct evidence *e, const char *logs, const char *folder)
+static bool keep_clients(const struct evidence *e, const struct run_result *r, const char *logs,
+                         const char *folder)
 {
     FILE *f = open_in(logs, "timeline.txt", "w+e");
     if (f == NULL) {
         return false;
     }
-    timeline_write(&e->timeline, f);
+    timeline_write(&e->timeline, run_shown_us(r), f);
     bool good = keep_end(f, EVIDENCE_FILE_MAX, folder, "timeline.txt");
     f = good ? open_in(logs, "history.jsonl", "w+e") : NULL;
     if (f == NULL) {
@@ -213,7 +214,7 @@ void evidence_keep(const struct evidence *e, struct evidence_place place,
     for (uint32_t node = 1; node <= scenario->nodes; node++) {
         good = good && keep_log(logs, node, folder);
     }
-    good = good && keep_clients(e, logs, folder);
+    good = good && keep_clients(e, result, logs, folder);
     (void) snprintf(result->evidence, sizeof result->evidence, "%s%s%s", folder,
                     good ? "" : ", but only in part: ", good ? "" : strerror(errno));
     free(folder);

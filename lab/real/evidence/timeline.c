@@ -115,35 +115,49 @@ static void write_message(const ProtobufCMessage *message, FILE *out)
     (void) fputs(" }", out);
 }
 
-void timeline_write(const struct timeline *t, FILE *out)
+static void write_entry(const struct timeline_entry *e, struct arena *arena, FILE *out)
+{
+    ProtobufCMessage *message = NULL;
+    (void) fprintf(out, "%.6f", (double) e->time_us / 1e6);
+    if (e->node != 0) {
+        (void) fprintf(out, " node %u", e->node);
+    }
+    if (e->who != NULL) {
+        (void) fprintf(out, " %s %u", e->who, e->number);
+    }
+    arena_reset(arena);
+    if (e->type == NULL) {
+        (void) fprintf(out, " %.*s", (int) e->content.size, (const char *) e->content.data);
+    } else if (pb_unpack(e->type, e->content, arena, &message) == OK) {
+        (void) fprintf(out, " %s", e->type->short_name);
+        write_message(message, out);
+    } else {
+        (void) fprintf(out, " invalid %s ", e->type->short_name);
+        write_quoted(e->content, out);
+    }
+    (void) fputc('\n', out);
+}
+
+/* Writes the entries from *offset on that are not later than `until_us`. */
+static void write_until(const struct timeline *t, size_t *offset, uint64_t until_us, FILE *out)
 {
     struct arena arena;
     arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
+    while (*offset < t->entries.size && entry_at(t, *offset).time_us <= until_us) {
+        const struct timeline_entry e = entry_at(t, *offset);
+        write_entry(&e, &arena, out);
+        *offset += sizeof e + e.content.size;
+    }
+    arena_release(&arena);
+}
+
+void timeline_write(const struct timeline *t, uint64_t red_us, FILE *out)
+{
+    size_t offset = 0;
     if (t->dropped > 0) {
         (void) fprintf(out, "(%" PRIu64 " earlier lines are left out)\n", t->dropped);
     }
-    for (size_t offset = 0; offset < t->entries.size;) {
-        const struct timeline_entry e = entry_at(t, offset);
-        ProtobufCMessage *message = NULL;
-        offset += sizeof e + e.content.size;
-        (void) fprintf(out, "%.6f", (double) e.time_us / 1e6);
-        if (e.node != 0) {
-            (void) fprintf(out, " node %u", e.node);
-        }
-        if (e.who != NULL) {
-            (void) fprintf(out, " %s %u", e.who, e.number);
-        }
-        arena_reset(&arena);
-        if (e.type == NULL) {
-            (void) fprintf(out, " %.*s", (int) e.content.size, (const char *) e.content.data);
-        } else if (pb_unpack(e.type, e.content, &arena, &message) == OK) {
-            (void) fprintf(out, " %s", e.type->short_name);
-            write_message(message, out);
-        } else {
-            (void) fprintf(out, " invalid %s ", e.type->short_name);
-            write_quoted(e.content, out);
-        }
-        (void) fputc('\n', out);
-    }
-    arena_release(&arena);
+    write_until(t, &offset, red_us, out);
+    (void) fprintf(out, "%.6f RED\n", (double) red_us / 1e6);
+    write_until(t, &offset, UINT64_MAX, out);
 }

@@ -34,7 +34,8 @@ void timeline_release(struct timeline *t);
 /* Copies the entry and its content. */
 void timeline_add(struct timeline *t, struct timeline_entry entry);
 
-/* Writes a line for each entry. Errors of writing stay with `out`. */
-void timeline_write(const struct timeline *t, FILE *out);
+/* Writes a line for each entry, and the line RED after those up to `red_us`. Errors of writing stay
+ * with `out`. */
+void timeline_write(const struct timeline *t, uint64_t red_us, FILE *out);
 
 #endif

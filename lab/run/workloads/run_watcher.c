@@ -274,8 +274,9 @@ static void take(struct run *r, struct run_watcher *w, const Api__WatchResponse 
     } else {
         take_events(r, w, response);
         int64_t seen = cell_from(w->next, 0).revision - 1;
-        bool notifies =
-            r->scenario->progress == SWITCH_ON && response->n_events == 0 && revision > seen;
+        /* etcd's notification for the remaining watchers may overtake its answer to a cancel. */
+        bool notifies = r->scenario->progress == SWITCH_ON && response->n_events == 0 &&
+                        revision > seen && !w->cancels;
         take_progress(r, w, r->world->foreign && !notifies ? seen : revision);
     }
 }
