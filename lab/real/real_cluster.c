@@ -2,6 +2,7 @@
  * real_cluster.c - brings nodes, links and clients up, knows which processes there are, and asks
  * them how they are.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -271,6 +272,22 @@ static void on_members(void *ctx, const struct client_result *result)
 }
 
 /* etcd's Status has no hash of the state, so its nodes have to agree on the revision instead. */
+static void check_revision(struct real *r, uint32_t node, const Api__StatusResponse *status)
+{
+    const struct etcd_position now = {status->raftindex, status->raftappliedindex,
+                                      status->header->revision, real_now_us(r)};
+    uint32_t other = etcd_revisions_take(&r->revisions, node, now);
+    if (other != 0) {
+        const struct etcd_position then = r->revisions.known[other];
+        run_fail(r->run, "P9",
+                 "Members that have applied the same log must be at the same revision, but two "
+                 "have diverged. At %.3f s, node %u had revision %" PRId64
+                 " at log index %" PRIu64 ". At %.3f s, node %u had revision %" PRId64 " there",
+                 (double) then.at_us / 1e6, other, then.revision, now.applied,
+                 (double) now.at_us / 1e6, node, now.revision);
+    }
+}
+
 static void take_etcd_status(struct real *r, uint32_t node, const Api__StatusResponse *status)
 {
     struct trace_event event;
@@ -282,6 +299,7 @@ static void take_etcd_status(struct real *r, uint32_t node, const Api__StatusRes
         real_take_event(r, node, &event);
     }
     if (r->run != NULL) {
+        check_revision(r, node, status);
         run_status(r->run, node,
                    &(struct run_status){.busy = r->nodes[node].defrags > 0,
                                         .commit = status->raftindex,

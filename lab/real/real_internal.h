@@ -18,6 +18,7 @@
 #include "kv/client/client.h"
 #include "kv/server/ticket.h"
 #include "lab/real/etcd/etcd.h"
+#include "lab/real/etcd/etcd_revisions.h"
 #include "lab/real/etcd/etcd_roles.h"
 #include "lab/real/link.h"
 #include "lab/real/process.h"
@@ -77,6 +78,7 @@ struct real {
     bool closing;
     bool etcd; /* The nodes run etcd, and `roles` takes the place of their traces. */
     struct etcd_roles roles;
+    struct etcd_revisions revisions;
     char folder[PROCESS_PATH_MAX];
     uint16_t peer_ports[SCENARIO_NODES_MAX];
     uint16_t client_ports[SCENARIO_NODES_MAX];
