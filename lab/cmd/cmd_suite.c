@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "lab/check/violation.h"
 #include "lab/cmd/cmd.h"
 #include "lab/cmd/trial.h"
 #include "lab/compare/library.h"
@@ -74,9 +75,9 @@ static enum verdict run_trials(struct suite *s, struct buf *error)
                             : answered == 0 ? "no call was answered"
                                             : RUN_UNDECIDED_TEXT);
         } else if (!run_as_expected(&s->scenario, &r)) {
-            (void) printf("RED in trial %u\n    %s%s%s\n", i, r.property,
-                          r.property[0] == '\0' ? "" : " ",
-                          r.red ? r.text : "expected red, came out green");
+            (void) printf("RED in trial %u\n    %s%s", i, r.property,
+                          r.property[0] == '\0' ? "" : " ");
+            violation_print(r.red ? r.text : "expected red, came out green", 4, stdout);
             if (r.evidence[0] != '\0') {
                 (void) printf("    evidence: %s\n", r.evidence);
             }

@@ -281,8 +281,8 @@ static void check_revision(struct real *r, uint32_t node, const Api__StatusRespo
         const struct etcd_position then = r->revisions.known[other];
         run_fail(r->run, "P9",
                  "Members that have applied the same log must be at the same revision, but two "
-                 "have diverged. At %.3f s, node %u had revision %" PRId64
-                 " at log index %" PRIu64 ". At %.3f s, node %u had revision %" PRId64 " there",
+                 "have diverged. At %.6f s, node %u had revision %" PRId64
+                 " at log index %" PRIu64 ". At %.6f s, node %u had revision %" PRId64 " there",
                  (double) then.at_us / 1e6, other, then.revision, now.applied,
                  (double) now.at_us / 1e6, node, now.revision);
     }

@@ -302,8 +302,10 @@ static bool awaits_voters(struct run *r, uint64_t now)
 static void settle(struct run *r, uint64_t now)
 {
     bool idle = run_workloads_busy(r) == NULL;
+    /* Real nodes could not answer before the verdict, which would then call them all silent. */
+    bool too_late = r->world->real && !r->world->unmanaged && now >= r->deadline_us;
     /* a state may be lost for good */
-    if (idle ? now >= director_of(r)->ask_us : now >= r->deadline_us) {
+    if (idle ? now >= director_of(r)->ask_us && !too_late : now >= r->deadline_us) {
         ask_all(r, now);
     }
     const char *owed = run_members_owed(r);

@@ -57,7 +57,7 @@ def test_crash_names_its_cause_and_keeps_the_evidence(dying_etcd, command, folde
     for folder in kept(result):
         log = (folder / "n1.log").read_text()
         assert len(log) == 16 << 20
-        assert log.startswith("(the start is left out)")
+        assert log[8 << 20 :].startswith("\n(the middle is left out)\n")
         assert " --snapshot-count=20 " in log[-20000:]
         assert "the index is ahead" in (folder / "verdict.txt").read_text()
         assert re.search(r"(?s)node 1 crash\n.*node 1 restart\n.* RED\n", (folder / "timeline.txt").read_text())

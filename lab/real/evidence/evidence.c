@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "lab/check/violation.h"
 #include "lab/real/process.h"
 
 enum { TIMELINE_MAX = 16 << 20, NAME_SHOWN_MAX = 100 };
@@ -73,21 +74,29 @@ static bool close_checked(FILE *f)
     return fclose(f) == 0 && good;
 }
 
-/* Copies the last `size_max` bytes of `from`, and closes it. */
-static bool keep_end(FILE *from, off_t size_max, const char *folder, const char *name)
+static bool copy_part(FILE *from, off_t start, size_t size, FILE *to)
 {
-    static const char cut[] = "(the start is left out)\n";
     char chunk[1 << 16];
-    FILE *to = fseeko(from, 0, SEEK_END) == 0 ? open_in(folder, name, "we") : NULL;
-    off_t start = 0;
-    if (to != NULL && ftello(from) > size_max) {
-        start = ftello(from) - size_max + (off_t) strlen(cut);
-        (void) fputs(cut, to);
+    bool good = fseeko(from, start, SEEK_SET) == 0;
+    while (good && size > 0) {
+        size_t part = u64_min(size, sizeof chunk);
+        good = fread(chunk, 1, part, from) == part && fwrite(chunk, 1, part, to) == part;
+        size -= part;
     }
-    bool good = to != NULL && fseeko(from, start, SEEK_SET) == 0;
-    while (good && feof(from) == 0 && ferror(from) == 0) {
-        size_t size = fread(chunk, 1, sizeof chunk, from);
-        good = fwrite(chunk, 1, size, to) == size;
+    return good;
+}
+
+/* Copies at most `size_max` bytes of `from`, and closes it. A longer file loses its middle, because
+ * the cause of a flood of messages stands before them. */
+static bool keep_file(FILE *from, size_t size_max, const char *folder, const char *name)
+{
+    static const char cut[] = "\n(the middle is left out)\n";
+    FILE *to = fseeko(from, 0, SEEK_END) == 0 ? open_in(folder, name, "we") : NULL;
+    size_t size = (size_t) ftello(from);
+    size_t tail = size_max / 2 - strlen(cut);
+    bool good = to != NULL && copy_part(from, 0, size > size_max ? size_max / 2 : size, to);
+    if (good && size > size_max) {
+        good = fputs(cut, to) >= 0 && copy_part(from, (off_t) (size - tail), tail, to);
     }
     good = close_checked(from) && good;
     return to != NULL && close_checked(to) && good;
@@ -103,9 +112,10 @@ static bool keep_verdict(const struct evidence *e, const struct run_result *r, c
         return false;
     }
     (void) strftime(start, sizeof start, "%FT%T", gmtime_r(&seconds, &date)); /* It fits. */
-    (void) fprintf(f, "%s%s%s\nThis was found at %.6f s. Time 0 is %s.%06uZ.\n", r->property,
-                   r->property[0] == '\0' ? "" : " ", r->text, (double) r->at_us / 1e6, start,
-                   (unsigned) (e->start_us % 1000000));
+    (void) fprintf(f, "%s%s", r->property, r->property[0] == '\0' ? "" : " ");
+    violation_print(r->text, 0, f);
+    (void) fprintf(f, "The run turned red at %.6f s. Time 0 is %s.%06uZ.\n",
+                   (double) r->at_us / 1e6, start, (unsigned) (e->start_us % 1000000));
     return close_checked(f);
 }
 
@@ -131,7 +141,7 @@ static bool keep_log(const char *logs, uint32_t node, const char *folder)
     char name[32];
     (void) snprintf(name, sizeof name, "n%u.log", node);
     FILE *f = open_in(logs, name, "re");
-    return f == NULL ? errno == ENOENT : keep_end(f, EVIDENCE_FILE_MAX, folder, name);
+    return f == NULL ? errno == ENOENT : keep_file(f, EVIDENCE_FILE_MAX, folder, name);
 }
 
 /* The whole texts are first written beside the logs, where they vanish with the run. */
@@ -143,7 +153,7 @@ static bool keep_clients(const struct evidence *e, const struct run_result *r, c
         return false;
     }
     timeline_write(&e->timeline, run_shown_us(r), f);
-    bool good = keep_end(f, EVIDENCE_FILE_MAX, folder, "timeline.txt");
+    bool good = keep_file(f, EVIDENCE_FILE_MAX, folder, "timeline.txt");
     f = good ? open_in(logs, "history.jsonl", "w+e") : NULL;
     if (f == NULL) {
         return false;
@@ -153,7 +163,7 @@ static bool keep_clients(const struct evidence *e, const struct run_result *r, c
         (void) fclose(f); /* Nothing of it is kept. */
         return false;
     }
-    return keep_end(f, EVIDENCE_HISTORY_MAX, folder, "history.jsonl");
+    return keep_file(f, EVIDENCE_HISTORY_MAX, folder, "history.jsonl");
 }
 
 /* ---- The folder ---- */

@@ -2,7 +2,7 @@
  * evidence.h - keeps what explains a red run of real processes, because no seed repeats it.
  *
  * Each such run gets a new folder with verdict.txt, script.fault, history.jsonl, timeline.txt and
- * the log of each node. A log or timeline keeps its last EVIDENCE_FILE_MAX bytes. A part of a
+ * the log of each node. A log or timeline keeps at most EVIDENCE_FILE_MAX bytes. A part of a
  * history cannot be checked, so one beyond EVIDENCE_HISTORY_MAX is left out. Nothing is ever
  * overwritten or removed: once the folders hold EVIDENCE_TOTAL_MAX, no further one is added.
  */
