@@ -164,10 +164,11 @@ const struct cmd cmd_suite = {
     .name = "suite",
     .about = "look for bugs in etcd or Synod with eight fault scripts",
     .usage = "[--etcd FILE] [SCRIPT...]",
-    .description = "Runs eight scripts that have found bugs in etcd, or the SCRIPTs that you name,\n"
-                   "on real processes. A script ends at its first red trial, whose logs and history\n"
-                   "are kept. Without a red trial, each engine takes about ten minutes. Power\n"
-                   "losses need root, and their script is skipped otherwise.\n",
+    .description =
+        "Runs eight scripts that have found bugs in etcd, or the SCRIPTs that you name,\n"
+        "on real processes. A script ends at its first red trial, whose logs and history\n"
+        "are kept. Without a red trial, each engine takes about ten minutes. Power\n"
+        "losses need root, and their script is skipped otherwise.\n",
     .notes = "  synod-sim suite --etcd /usr/bin/etcd\n"
              "  synod-sim suite --engine raft --trials 1\n"
              "  synod-sim suite --etcd ./etcd --trials 10 watch-pauses\n"

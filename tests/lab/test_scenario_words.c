@@ -78,7 +78,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "election-timeouts, or two as in A..B or A+-B, is expected"},
         {"scenario 2\nclients 3 speed 4",
          "line 2: `speed`: not expected here; one of keys, zipf, preload, think, rate, value, "
-         "timeout, retry, reads, streams, holders, users, sticky, probes"},
+         "timeout, retry, reads, streams, holders, users, sticky, probes, progress"},
         {"scenario 2\nclients 3 value 1kg",
          "line 2: `1kg`: a size such as 65536, 64KiB or 1MiB, or two as in A..B or A+-B, "
          "is expected; the units are B, KiB, MiB, GiB, TiB, KB, MB, GB and TB"},

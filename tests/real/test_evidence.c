@@ -15,7 +15,8 @@ TEST(test_crash_cause_is_the_line_before_the_stack)
     static const char *const cases[][2] = {
         {"up\npanic: no index\n\ngoroutine 1:\nruntime/panic.go:3\n", "panic: no index"},
         {"fatal error: concurrent map writes", "fatal error: concurrent map writes"},
-        {"{\"level\":\"panic\",\"msg\":\"txn\",\"error\":\"late\",\"stacktrace\":\"a\"}\npanic: txn\n",
+        {"{\"level\":\"panic\",\"msg\":\"txn\",\"error\":\"late\",\"stacktrace\":\"a\"}\n"
+         "panic: txn\n",
          "\"msg\":\"txn\",\"error\":\"late\""},
         {"up\nlog.c:7: f: assertion failed: a < b\n#0 f\n", "log.c:7: f: assertion failed: a < b"},
         {"==1==ERROR: AddressSanitizer: SEGV\n#0 f\n", "==1==ERROR: AddressSanitizer: SEGV"},
