@@ -11,7 +11,9 @@ from synod_cluster import ROOT, SYNOD
 from synod_sim import GREEN, RED, USAGE, expect, path, sim, work, write
 
 UNDECIDED = 3
-SHORT = "scenario 2\nnodes 1\nlength 200ms\noption election 100ms\noption heartbeat 10ms\nclients 2 think 5ms timeout 60s\n"
+SHORT = (
+    "scenario 2\nnodes 1\nlength 200ms\noption election 100ms\noption heartbeat 10ms\nclients 2 think 5ms timeout 60s\n"
+)
 MISSES = SHORT + "expect writes 1000000\n"
 
 

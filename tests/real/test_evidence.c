@@ -45,16 +45,17 @@ TEST(test_timeline_shows_messages_as_text_and_marks_the_violation)
     struct timeline t;
     struct arena arena;
     arena_init(&arena, 4096, 1 << 20);
-    struct bytes txn = api_bytes(
-        API_TXN(API_IF(API_COMPARE("a", MOD, EQUAL, 0)), API_THEN(API_OP(API_PUT("a", "1\n")))),
-        &arena);
+    struct bytes txn = api_bytes(API_TXN(API_IF(API_COMPARE("a", MOD, EQUAL, 0)),
+                                         API_THEN(API_OP(API_PUT("a", "1\n")))),
+                                 &arena);
     timeline_init(&t, 4096);
     timeline_add(&t, (struct timeline_entry) {1500000, 2, "client", 7, type, txn});
     timeline_add(&t, (struct timeline_entry) {2000000, .type = type, .content = bytes_str("\xff")});
     char *text = text_take(&t, 1500000);
-    assert_string_equal(text, "1.500000 node 2 client 7 TxnRequest { compare { target MOD key \"a\" "
-                              "mod_revision 0 } success { request_put { key \"a\" value \"1\\x0a\" "
-                              "} } }\n1.500000 RED\n2.000000 invalid TxnRequest \"\\xff\"\n");
+    assert_string_equal(text,
+                        "1.500000 node 2 client 7 TxnRequest { compare { target MOD key \"a\" "
+                        "mod_revision 0 } success { request_put { key \"a\" value \"1\\x0a\" "
+                        "} } }\n1.500000 RED\n2.000000 invalid TxnRequest \"\\xff\"\n");
     free(text);
     arena_release(&arena);
 }

@@ -70,8 +70,8 @@ char *etcd_command(const struct processes_options *o, uint32_t node)
 {
     const uint64_t *options = o->scenario->options;
     char *command = process_text(
-        "etcd --name=n%u --logger=zap --election-timeout=%" PRIu64
-        " --heartbeat-interval=%" PRIu64 " --pre-vote=%s --listen-client-urls=http://127.0.0.1:%u "
+        "etcd --name=n%u --logger=zap --election-timeout=%" PRIu64 " --heartbeat-interval=%" PRIu64
+        " --pre-vote=%s --listen-client-urls=http://127.0.0.1:%u "
         "--advertise-client-urls=http://127.0.0.1:%u --listen-peer-urls=http://127.0.0.1:%u "
         "--initial-advertise-peer-urls=http://127.0.0.1:%u --initial-cluster",
         node, options[OPTION_ELECTION] / 1000, options[OPTION_HEARTBEAT] / 1000,
