@@ -91,7 +91,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nat 1s craash 1",
          "line 2: `craash`: unknown fault; one of power-loss, crash, restart, pause, "
          "slow, transfer, change, add, remove, retire, replace, promote, prioritize, upgrade, "
-         "downgrade, raise, reload, cut, join, clog, link, isolate, rejoin, partition, heal, "
+         "downgrade, raise, reload, defrag, cut, join, clog, link, isolate, rejoin, partition, "
+         "heal, "
          "disk, clock"},
         {"scenario 2\nat 1s disk 1 crash",
          "line 2: `crash`: unknown fault; one of slow, delay, hang, hang-state, lie, eio, enospc, "
