@@ -10,6 +10,7 @@ UNIT_SED = sed $(if $(word 2,$(PREFIX)),-e 's|/usr/local/bin/synod|"&"|') -e 's|
 
 # Installed beside the manual: sample configurations, and the files that its pages link to.
 DOC_EXTRAS = cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml cluster-configs/helm CITATION.cff \
+             cluster-configs/README.md scripts/README.md \
              $(shell grep -ohE '\]\([a-z0-9_./]+\.([ch]|proto)\)' *.md docs/*/*.md | sed 's|^..[./]*||; s|.$$||')
 
 # The playground comes along if it was built, and is brought up to date first.
@@ -21,7 +22,7 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault' lab/faults/*.fault
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault/suite' lab/faults/suite/*.fault
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod' LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md
-	for part in docs/*/; do \
+	for part in docs/ docs/*/; do \
 	  install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/'$$part $$part*.* || exit 1; \
 	done
 	for file in $$(find $(DOC_EXTRAS) -type f); do \

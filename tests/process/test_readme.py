@@ -17,7 +17,7 @@ import pytest
 from synod_cluster import OK, PATIENCE, REFUSED, ROOT, SYNOD, Skip, wait_for
 
 BLOCKS = re.findall(r"^```\n(.*?)^```", Path(ROOT, "README.md").read_text(), re.M | re.S)
-START, BREAK, COMPARE, REPLACE = (block.replace("\\\n", "").splitlines() for block in BLOCKS)
+START, BREAK, COMPARE = (block.replace("\\\n", "").splitlines() for block in BLOCKS)
 UNKNOWN = 4
 
 
@@ -106,5 +106,6 @@ def test_start_a_cluster_and_break_it(terminal, engine, nodes):
 
 
 def test_replace_etcd(terminal):
-    with terminal.running(*REPLACE, "serving clients"):
-        assert terminal.run("build/synod put k v --endpoints 127.0.0.1:12379 --timeout 1m").stdout == "OK\n"
+    example = Path(ROOT, "docs/reference/etcd-flags.md").read_text().split("```sh\n")[1].split("```")[0]
+    with terminal.running(f"PATH=$PWD/build:$PATH; {example}", "ready to serve client requests"):
+        assert terminal.run("build/synod put k v --timeout 1m").stdout == "OK\n"
