@@ -77,7 +77,7 @@ static void say_safety(const struct comparison *c, struct buf *out)
     table_number(s.reads, reads);
     table_number(s.checked, checked);
     if (s.failed > 0) {
-        ERR_IGNORE(buf_printf(out, "%u %s FAILED, and may have lost writes or given wrong answers. ",
+        ERR_IGNORE(buf_printf(out, "%u %s FAILED, and may have lost writes or answered wrongly. ",
                               s.failed, runs(s.failed)));
     }
     if (s.stuck > 0) {
