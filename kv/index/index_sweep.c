@@ -65,7 +65,7 @@ static void past_drop(struct index *x, struct index_key *k, uint32_t drop)
     p->count -= drop;
     p->swept = 0;
     memmove(p->revs, p->revs + drop, p->count * sizeof p->revs[0]);
-    if (p->count < p->capacity / 4) {
+    if (p->count < p->capacity - p->capacity / 8) { /* the memory alarm counts the capacity */
         x->bytes -= index_past_memory(p->capacity) - index_past_memory(p->count);
         p->capacity = p->count;
         k->past = xrealloc(p, sizeof *p + p->capacity * sizeof p->revs[0]);

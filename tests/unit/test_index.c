@@ -520,6 +520,22 @@ TEST(test_index_memory_beside_the_key_is_bounded)
     index_free(x);
 }
 
+TEST(test_index_sweep_of_half_the_history_frees_half_of_its_memory)
+{
+    struct model m;
+    struct index_old old;
+    struct index_item item;
+    model_init(&m, 1, 1);
+    for (int64_t revision = 1; revision <= 10000; revision++) {
+        index_put(m.x, bytes_str("a"), (struct revision) {revision, 0}, 0, &old, &item);
+    }
+    const size_t full = index_memory(m.x);
+    while (index_sweep(m.x, &m.cursor, 5000, 64, ignore_swept, NULL)) {
+    }
+    assert_true(index_memory(m.x) < full * 55 / 100);
+    model_release(&m);
+}
+
 TEST(test_index_delete_takes_no_memory)
 {
     struct index *x = index_new();
