@@ -134,7 +134,8 @@ static void measure(struct flow *f, const struct flow_record *record, uint64_t n
          * travels alone measures the shortest round again. */
         f->draining = true;
     }
-    f->window = u64_min(u64_max(target, FLOW_WINDOW_MIN), FLOW_WINDOW_MAX);
+    uint64_t max = f->limits.window_max != 0 ? f->limits.window_max : FLOW_WINDOW_MAX;
+    f->window = u64_min(u64_max(target, FLOW_WINDOW_MIN), max);
 }
 
 void flow_acked(struct flow *f, struct flow_ack ack)

@@ -31,6 +31,7 @@ enum {
 struct flow_limits {
     uint32_t messages_max;   /* in flight; at least 1 */
     uint64_t timeout_min_us; /* at least 1 */
+    uint64_t window_max;     /* at least FLOW_WINDOW_FIRST; 0: FLOW_WINDOW_MAX */
 };
 
 struct flow_message {

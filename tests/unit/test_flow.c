@@ -126,3 +126,13 @@ TEST(test_flow_slow_start_does_not_raise_the_shortest_round)
     assert_int_equal(f.shortest_us, 300000);
     flow_release(&f);
 }
+
+TEST(test_flow_window_of_a_fast_link_stays_within_its_limit)
+{
+    struct flow f = flow_new();
+    f.limits.window_max = 1 << 20;
+    flow_sent(&f, 0, (struct flow_message) {1, MESSAGE_BYTES});
+    flow_acked(&f, (struct flow_ack) {.position = 1, .now_us = 100});
+    assert_int_equal(flow_room(&f), 1 << 20);
+    flow_release(&f);
+}
