@@ -65,5 +65,6 @@ bool fair_queue_overflows(const struct fair_queue *q)
 {
     const uint64_t *held = q->share->root.held;
     return held[FAIR_WAITING] > q->waiting_max ||
-           (held[FAIR_WAITING] > 1 && held[FAIR_WAITING_BYTES] > q->waiting_bytes_max);
+           (held[FAIR_WAITING] > 1 &&
+            held[FAIR_WAITING_BYTES] > q->waiting_bytes_max + q->overdraft);
 }

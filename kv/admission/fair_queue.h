@@ -23,6 +23,7 @@ struct fair_queue {
     struct fair_share *share;
     uint64_t waiting_max; /* the owner sets these two, and may change them */
     uint64_t waiting_bytes_max;
+    uint64_t overdraft; /* nothing is refused until this many bytes more are waiting */
     uint32_t lane_next; /* the lanes take turns, too */
     struct timer_wheel deadlines;
     uint64_t delayed; /* how many calls have had to wait, since the start */

@@ -43,6 +43,11 @@ void api_share_reload(struct api *a)
     a->share.queue.waiting_max = a->options.waiting_max;
     a->share.queue.waiting_bytes_max =
         u64_min(a->options.waiting_bytes_max, a->share.budget.waiting);
+    /* In a queue that the plan has shortened, the requests on their way must still find room. */
+    const struct memory_range *sizes = replica_current_options(a->replica)->memory.sizes;
+    const bool shortened = !sizes[MEMORY_CALLS].set && !sizes[MEMORY_CLIENTS].set &&
+                           a->share.budget.total < sizes[MEMORY_CLIENTS].usual;
+    a->share.queue.overdraft = shortened ? a->share.budget.partial + a->share.budget.turns : 0;
 }
 
 /* ---- Flows */
@@ -149,11 +154,13 @@ static int hand_over(struct api_call *call)
 {
     struct api *a = call->api;
     const enum fair_lane lane = call->share.ticket.item.lane;
-    if (lane == FAIR_WRITE && replica_has_backlog(a->replica) &&
-        !fair_queue_overflows(&a->share.queue)) {
+    /* Deletes leave half of the reserve to operators. Further ones take turns with the puts. */
+    const bool reserve = (lane == FAIR_CONTROL && a->share.reserved < RESERVED_MAX) ||
+                         (lane == FAIR_DELETE && a->share.reserved < RESERVED_MAX / 2);
+    const bool yields = lane == FAIR_WRITE || (lane == FAIR_DELETE && !reserve);
+    if (yields && replica_has_backlog(a->replica) && !fair_queue_overflows(&a->share.queue)) {
         return ERR_AGAIN;
     }
-    const bool reserve = lane == FAIR_CONTROL && a->share.reserved < RESERVED_MAX;
     int err = ask_replica(call, (struct replica_admission) {.may_wait = true, .reserve = reserve});
     if (err == OK) {
         call->share.reserved = reserve;
@@ -171,7 +178,11 @@ static enum fair_lane lane_of(const struct api_call *call, size_t size)
     if (call->tally->call_class == CLASS_CONTROL && size <= CONTROL_BYTES_MAX) {
         return FAIR_CONTROL;
     }
-    return call->share.syncing || call->read ? FAIR_READ : FAIR_WRITE;
+    if (call->share.syncing || call->read) {
+        return FAIR_READ;
+    }
+    const bool deletes = call->tag == TAG_DELETE || call->tag == TAG_LEASE_REVOKE;
+    return deletes && size <= CONTROL_BYTES_MAX ? FAIR_DELETE : FAIR_WRITE;
 }
 
 int api_submit(struct api_call *call)
@@ -259,6 +270,11 @@ void api_share_work(struct api *a, void (*reply)(struct api *, const struct repl
 {
     struct api_share *s = &a->share;
     struct fair_ticket *t;
+    const uint64_t total = u64_min(a->options.bytes_max, replica_clients_bytes_max(a->replica));
+    if (total != s->budget.total) {
+        s->budget = budget_plan(total);
+        api_share_reload(a);
+    }
     if (fair_queue_empty(&s->queue)) {
         return;
     }

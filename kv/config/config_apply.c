@@ -9,6 +9,8 @@
 #include "kv/admission/budget.h"
 #include "kv/config/config_internal.h"
 #include "kv/config/memory_limit.h"
+#include "kv/datadir/node_dir.h"
+#include "kv/disk/store_kind.h"
 #include "kv/server/server.h"
 
 STATIC_ASSERT(CONFIG_GIB <= TRANSPORT_FRAME_MAX, "a member receives what any settings allow");
@@ -78,7 +80,11 @@ void config_apply(const struct config *c, struct server_options *o)
 {
     struct replica_options *r = &o->replica;
     o->memory_limit = c->limits.memory_bytes != 0 ? c->limits.memory_bytes : memory_limit_read("");
-    const struct config fitted = memory_limit_fit(c, o->memory_limit);
+    const char *log = o->dir.path == NULL
+                          ? c->storage.log
+                          : store_kind_at(node_dir_path(o->dir.path, "log").text, c->storage.log);
+    r->memory = memory_limit_request(c, o->memory_limit, store_by_name(log)->memory);
+    const struct config fitted = memory_limit_fit(c, &r->memory);
     rows_apply(&fitted, false, o);
     if (r->consensus.heartbeat_us == 0) {
         r->consensus.heartbeat_us = r->consensus.election_us / DEFAULT_HEARTBEATS_PER_ELECTION;
@@ -108,7 +114,8 @@ static uint32_t space_defaults(const struct config *c)
 
 void config_apply_reloaded(const struct config *c, struct server_options *o)
 {
-    const struct config fitted = memory_limit_fit(c, o->memory_limit);
+    o->replica.memory = memory_limit_request(c, o->memory_limit, o->replica.memory.log);
+    const struct config fitted = memory_limit_fit(c, &o->replica.memory);
     rows_apply(&fitted, true, o);
     o->dir.space_defaults = space_defaults(c);
     o->replica.memory_limit = c->limits.memory_alarm ? o->memory_limit : 0;

@@ -9,7 +9,7 @@ struct config;
 struct server_options;
 
 /* Sets the options of a node that starts, with defaults that fit this machine's memory. The options
- * borrow their strings from `c`. */
+ * borrow their strings from `c`. Set dir.path first, because an existing log keeps its store. */
 void config_apply(const struct config *c, struct server_options *o);
 
 /* Updates the options after config_reload. It writes only those of settings that reload, because

@@ -11,9 +11,28 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "consensus/flow.h"
 #include "kv/config/config_internal.h"
 
-enum { AMPLE_MIB = 1024, LOG_LINE_MAX = 1024 };
+enum { LOG_LINE_MAX = 1024 };
+
+static const struct {
+    enum memory_size size;
+    const char *section;
+    const char *key;
+} SETTINGS[] = {
+    {MEMORY_LOG_BUFFER, "storage", "log_write_buffer_bytes"},
+    {MEMORY_STATE_BUFFER, "storage", "state_write_buffer_bytes"},
+    {MEMORY_STATE_CACHE, "storage", "state_cache_bytes"},
+    {MEMORY_LOG_CACHE, "limits", "log_memory_bytes"},
+    {MEMORY_CLIENTS, "limits", "clients_bytes_max"},
+    {MEMORY_CALLS, "limits", "call_bytes_max"},
+    {MEMORY_PEER_QUEUE, "limits", "peer_queue_bytes_max"},
+    {MEMORY_VALUES, "limits", "values_cache_bytes"},
+    {MEMORY_UNWRITTEN, "limits", "state_unwritten_bytes_max"},
+    {MEMORY_LOG_ENTRIES, "limits", "log_keep_entries"},
+    {MEMORY_LOG_BYTES, "limits", "log_keep_bytes"},
+};
 
 /* Returns the number after `label` at the start of a line of the file, or UINT64_MAX if there is
  * none, as when it says "max". */
@@ -89,47 +108,53 @@ uint64_t memory_limit_read(const char *root)
     return limit;
 }
 
-struct config memory_limit_fit(const struct config *c, uint64_t limit)
+struct memory_request memory_limit_request(const struct config *c, uint64_t limit,
+                                           struct store_costs log)
 {
     /* The minimums keep the rules of config_check.c, and leave room for the largest request. */
-    const struct {
-        const char *section;
-        const char *key;
-        uint64_t min;
-    } sizes[] = {
-        {"limits", "clients_bytes_max", 8 * c->limits.receive_bytes_max},
-        {"limits", "call_bytes_max", 2 * c->limits.request_bytes_max},
-        {"limits", "peer_queue_bytes_max", c->limits.frame_bytes_max},
-        {"limits", "values_cache_bytes", CONFIG_MIB},
-        {"limits", "state_unwritten_bytes_max", u64_max(4 * CONFIG_MIB, c->storage.flush_bytes)},
-        {"limits", "log_memory_bytes", 2 * CONFIG_MIB},
-        {"storage", "log_write_buffer_bytes", 8 * CONFIG_MIB},
-        {"storage", "state_write_buffer_bytes", CONFIG_MIB},
-        {"storage", "state_cache_bytes", CONFIG_MIB},
+    struct memory_request request = {
+        .limit = limit,
+        .request_bytes = c->limits.request_bytes_max,
+        .members = u64_max(c->cluster.members_count, 1),
+        .log = log,
+        .state = store_by_name(c->storage.state)->memory,
+        .sizes = {[MEMORY_CLIENTS].min = 4 * c->limits.receive_bytes_max,
+                  [MEMORY_CALLS].min = c->limits.request_bytes_max / 3 * 4,
+                  [MEMORY_PEER_QUEUE].min = c->limits.frame_bytes_max,
+                  [MEMORY_UNWRITTEN].min = c->storage.flush_bytes,
+                  [MEMORY_WINDOW].usual = FLOW_WINDOW_MAX},
     };
-    const uint64_t limit_mib = u64_min(limit / CONFIG_MIB, AMPLE_MIB);
-    struct config fitted = *c;
-    for (size_t i = 0; i < ARRAY_SIZE(sizes); i++) {
-        const uint32_t row = config_key_find(sizes[i].section, sizes[i].key);
-        const uint64_t size = config_number(c, row);
+    for (size_t i = 0; i < ARRAY_SIZE(SETTINGS); i++) {
+        const uint32_t row = config_key_find(SETTINGS[i].section, SETTINGS[i].key);
+        struct memory_range *range = &request.sizes[SETTINGS[i].size];
+        range->usual = config_key_at(row)->number;
+        range->given = config_number(c, row);
         /* A retired setting may have raised a size that has no line of its own. */
-        if (c->lines[row] == 0 && size == config_key_at(row)->number) {
-            const uint64_t share = size * limit_mib / AMPLE_MIB;
-            config_number_set(&fitted, row, u64_min(size, u64_max(share, sizes[i].min)));
-        }
+        range->set = c->lines[row] != 0 || range->given != range->usual;
+    }
+    return request;
+}
+
+struct config memory_limit_fit(const struct config *c, const struct memory_request *request)
+{
+    const struct memory_plan plan = memory_plan_make(request, 0);
+    struct config fitted = *c;
+    for (size_t i = 0; i < ARRAY_SIZE(SETTINGS); i++) {
+        const uint32_t row = config_key_find(SETTINGS[i].section, SETTINGS[i].key);
+        config_number_set(&fitted, row, plan.sizes[SETTINGS[i].size]);
     }
     return fitted;
 }
 
-void memory_limit_log(const struct config *c, uint64_t limit)
+void memory_limit_log(const struct config *c, const struct memory_request *request)
 {
-    const struct config fitted = memory_limit_fit(c, limit);
+    const struct config fitted = memory_limit_fit(c, request);
     struct buf list;
     buf_init(&list, LOG_LINE_MAX);
     for (uint32_t row = 0; row < CONFIG_KEYS_COUNT; row++) {
         const struct config_key *k = config_key_at(row);
         char size[32];
-        if (k->type == CONFIG_SIZE && config_number(&fitted, row) != config_number(c, row)) {
+        if (k->type != CONFIG_TEXT && config_number(&fitted, row) != config_number(c, row)) {
             text_add(&list, "%s%s.%s to %s", list.size == 0 ? "" : ", ", k->section, k->key,
                      config_value_format(k->type, config_number(&fitted, row), size));
         }
@@ -137,7 +162,7 @@ void memory_limit_log(const struct config *c, uint64_t limit)
     if (list.size > 0) {
         DIAG_INFO("memory is limited to %" PRIu64 " MiB, so this node has lowered its defaults: "
                   "%.*s",
-                  limit / CONFIG_MIB, (int) list.size, (const char *) list.data);
+                  request->limit / CONFIG_MIB, (int) list.size, (const char *) list.data);
     }
     buf_release(&list);
 }

@@ -122,6 +122,7 @@ static void iter_memory_next(struct store_iter *base)
 
 const struct store_ops store_memory_ops = {
     .name = "memory",
+    .memory = {.batch_copies = 1, .row_bytes = 112, .holds_values = true},
     .open = store_memory_open,
     .close = store_memory_close,
     .get = store_memory_get,

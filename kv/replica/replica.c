@@ -214,6 +214,8 @@ static void modules_connect(struct replica *r)
     r->reclaimer = (struct reclaimer) {USES(ctx), USES(members), USES(verifier), USES(space)};
     r->receiver = (struct snapshot_receiver) {USES(ctx),    USES(members), USES(mailbox),
                                               USES(output), USES(space),   USES(reclaimer)};
+    r->sizer =
+        (struct pool_sizer) {USES(ctx), USES(members), USES(watches), USES(memory), USES(receiver)};
 
     r->monitor = (struct write_monitor) {USES(ctx),    USES(members), USES(meter),
                                          USES(writes), USES(applier), USES(disk)};
@@ -331,6 +333,8 @@ int replica_new(const struct replica_options *options, struct logstore_recovery 
     leader_refresh(r);
     state_check_reset(&r->check);
     trimmer_init(&r->trimmer, recovery);
+    memory_monitor_run(&r->memory);
+    pool_sizer_reload(&r->sizer);
     logstore_recovery_release(recovery);
     *ret_replica = r;
     return OK;
@@ -361,6 +365,7 @@ void replica_free(struct replica *r)
     consensus_free(r->ctx.consensus);
     log_free(r->ctx.log);
     watch_hub_free(r->watches.hub);
+    flow_release(&r->ctx.unstored);
     state_free(r->ctx.state);
     free(r);
 }
@@ -372,6 +377,7 @@ void replica_reload(struct replica *r, const struct replica_options *options)
     r->ctx.options = *options;
     r->ctx.options.consensus = consensus;
     compactor_reload(&r->compactor);
+    pool_sizer_reload(&r->sizer);
 }
 
 const struct replica_options *replica_current_options(const struct replica *r)
@@ -513,6 +519,7 @@ void replica_log_stored(struct replica *r, uint64_t write_id)
         return;
     }
     r->ctx.stored = write_id;
+    flow_acked(&r->ctx.unstored, (struct flow_ack) {.position = write_id});
     consensus_stored(r->ctx.consensus, write_id);
     leader_refresh(r); /* a configuration may have begun */
     mailbox_stored(&r->mailbox);
@@ -612,6 +619,7 @@ static void state_switch(struct replica *r)
     applier_reset(&r->applier, pos.epoch);
     write_queue_state_replaced(&r->writes);
     snapshot_receiver_finish(&r->receiver);
+    r->sizer.state_bytes = 0; /* the new state has a cache of its own */
     context_gossip_now(&r->ctx);
 }
 
@@ -660,6 +668,8 @@ static void collect(struct replica *r)
         list_push_back(&r->output.writes, &ready.write->node);
         write_queue_stage_write(&r->writes, ready.write);
         r->space.logged_bytes += ready.write->bytes;
+        flow_sent(&r->ctx.unstored, 0,
+                  (struct flow_message) {.position = ready.write->id, .bytes = ready.write->bytes});
         snapshot_receiver_log_write(&r->receiver, ready.write);
     }
     for (uint32_t i = 0; i < ready.loads_count; i++) {
@@ -767,6 +777,7 @@ static int turn(struct replica *r)
         ctx->busy = true;
     }
     flush(r);
+    pool_sizer_run(&r->sizer);
     defragmenter_run(&r->defragmenter);
     trim(r);
     write_queue_stage_turn(&r->writes);

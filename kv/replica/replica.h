@@ -35,6 +35,7 @@
 #include "consensus/consensus.h"
 #include "kv/disk/log/logstore.h"
 #include "kv/membership/formation.h"
+#include "kv/replica/memory_plan.h"
 #include "kv/replica/snapshot_job.h"
 #include "kv/replica/stages.h"
 #include "kv/state/alarm.h"
@@ -105,6 +106,7 @@ struct replica_options {
     uint32_t flush_operations; /* or at so many operations */
     size_t flush_bytes;        /* or bytes */
     uint32_t leases_max;       /* a grant through this node fails beyond: ERR_LIMIT */
+    struct memory_request memory; /* lowers sizes of these options while memory is short */
     struct space_options space;
     struct compaction_options compaction;
     struct state_options state;

@@ -6,11 +6,15 @@
 #define SYNOD_KV_REPLICA_REPLICA_BACKLOG_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct replica;
 
 /* Whether the replica has enough writes to fill its window, and a complete batch that is not sent
  * yet. It would still accept more. Ask again after each replica_take. */
 bool replica_has_backlog(const struct replica *r);
+
+/* Returns how much the connections may hold beside the present state (memory_plan.h). */
+uint64_t replica_clients_bytes_max(const struct replica *r);
 
 #endif

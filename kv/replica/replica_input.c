@@ -185,6 +185,11 @@ bool replica_has_backlog(const struct replica *r)
     return write_queue_saturated(&r->writes);
 }
 
+uint64_t replica_clients_bytes_max(const struct replica *r)
+{
+    return r->ctx.pools.sizes[MEMORY_CLIENTS];
+}
+
 /* Messages. */
 
 /* Handles a message of the peer's replica. Errors: the fatal ones of replica_receive. */
@@ -219,7 +224,8 @@ int replica_receive(struct replica *r, const struct message *m, const struct env
 {
     struct context *ctx = &r->ctx;
     struct peer *peer = ctx->fatal == OK ? mailbox_accept(&r->mailbox, m, envelope) : NULL;
-    if (peer == NULL || link_meter_receive(&r->meter, peer, m)) {
+    if (peer == NULL || link_meter_receive(&r->meter, peer, m) ||
+        (m->entries_count > 0 && memory_monitor_drops(&r->memory, peer, m))) {
         return ctx->fatal;
     }
     int err =

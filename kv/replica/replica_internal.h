@@ -23,6 +23,7 @@
 #include "kv/replica/cluster/write_monitor.h"
 #include "kv/replica/storage/compactor.h"
 #include "kv/replica/storage/log_reader.h"
+#include "kv/replica/storage/pool_sizer.h"
 #include "kv/replica/storage/snapshot_receiver.h"
 
 struct replica {
@@ -65,6 +66,7 @@ struct replica {
     struct space_monitor space;
     struct reclaimer reclaimer;
     struct snapshot_receiver receiver;
+    struct pool_sizer sizer;
 
     /* cluster/: who leads, who is a member, and what nodes tell each other. */
     struct write_monitor monitor;

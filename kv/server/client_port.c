@@ -18,6 +18,7 @@
 #include "base/hash/hash.h"
 #include "base/hash/secret.h"
 #include "base/mem.h"
+#include "kv/replica/replica_backlog.h"
 #include "net/listener.h"
 
 enum {
@@ -264,7 +265,8 @@ void client_port_bound(struct client_port *port)
             DIAG_WARN("partial requests and unread responses of all clients exceed "
                       "limits.clients_bytes_max (%zu bytes): this node disconnects the client that "
                       "holds the most, now and whenever it happens again",
-                      port->context->options->api.bytes_max);
+                      (size_t) u64_min(port->context->options->api.bytes_max,
+                                       replica_clients_bytes_max(port->context->replica)));
         }
         client_close(container_of(c, struct client, api));
     }
@@ -407,6 +409,24 @@ static void keep_alive(uv_tcp_t *tcp)
     }
 }
 
+/* Linux lets megabytes wait in each direction of a socket, and cgroup v2 charges them to the node.
+ * The limit for sending leaves out the bytes in flight, so a long link stays full. The one for
+ * receiving cannot, so only a small node sets it, and spares its first few connections. */
+static void limit_buffers(const struct client_port *port, uv_tcp_t *tcp)
+{
+    enum { SHARE = 8192, UNSENT_MIN = 16 << 10, UNSENT_MAX = 1 << 20, UNREAD_FACTOR = 4 };
+    enum { SMALL_BELOW = 1 << 30, BYTES_PER_SPARED = 32 << 20 };
+    const uint64_t limit = port->context->options->memory_limit;
+    const int unsent = (int) u64_min(u64_max(limit / SHARE, UNSENT_MIN), UNSENT_MAX);
+    const int unread = UNREAD_FACTOR * unsent; /* the kernel doubles it */
+    uv_os_fd_t fd = -1;
+    ERR_IGNORE(uv_fileno((uv_handle_t *) tcp, &fd)); /* the connection works without limits too */
+    ERR_IGNORE(setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent));
+    if (limit < SMALL_BELOW && port->count >= limit / BYTES_PER_SPARED) {
+        ERR_IGNORE(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &unread, sizeof unread));
+    }
+}
+
 /* Closes the oldest stranger if it has had so much time. */
 static bool stranger_expire(struct client_sockets *clients, uint64_t ms, const char *reason)
 {
@@ -517,6 +537,7 @@ static void client_accept(struct client_listener *l)
     if (!l->address->is_path) {
         ERR_IGNORE(uv_tcp_nodelay(&c->socket.tcp, 1)); /* slower without, not wrong */
         keep_alive(&c->socket.tcp);
+        limit_buffers(port, &c->socket.tcp);
     }
     make_room(clients);
     api_connection_init(port->api, &c->api);

@@ -22,6 +22,7 @@ enum {
     LOG_QUEUE_BEHIND = 1024, /* from here on nothing more is taken from peers */
     LOG_GROUP_MAX = 512,     /* writes in one synced batch */
     LOG_GROUP_BYTES = 8 * 1024 * 1024,
+    LOG_GROUP_SHARE = 256, /* of the memory limit, because the stores copy a group several times */
     STATE_QUEUE_MAX = 4,
     READ_QUEUE_MAX = 1 << 16,
     /* snapshot_job.h, and one of each kind behind JOB_SNAPSHOT */
@@ -96,12 +97,12 @@ static struct disk_job *job_of(struct list_node *node)
 }
 
 /* Log writer's thread: the writes from `node` on that go together; returns how many. */
-static uint32_t take_group(struct list *jobs, struct list_node *node,
+static uint32_t take_group(struct list *jobs, struct list_node *node, uint64_t bytes_max,
                            const struct log_write *writes[LOG_GROUP_MAX])
 {
     uint64_t bytes = 0;
     uint32_t count = 0;
-    while (node != NULL && count < LOG_GROUP_MAX && bytes < LOG_GROUP_BYTES) {
+    while (node != NULL && count < LOG_GROUP_MAX && bytes < bytes_max) {
         const struct disk_job *job = job_of(node);
         if (job->kind != JOB_WRITE) {
             break;
@@ -121,7 +122,7 @@ static void log_run(void *state, struct list *jobs)
     int err = OK;
     while (node != NULL) {
         struct disk_job *job = job_of(node);
-        uint32_t count = take_group(jobs, node, writes);
+        uint32_t count = take_group(jobs, node, pace->group_bytes, writes);
         if (err == OK) {
             log_pace_wait(pace, writes, count);
             uint64_t began_us = server_now_us();
@@ -235,6 +236,7 @@ static void read_run(void *state, struct list *jobs)
         struct disk_job *job = job_of(node);
         const struct load *load = &job->load;
         if (job->kind == JOB_LOAD) {
+            log_await_memory(data->log);
             job->err = logstore_read(data->log, load->first, load->last,
                                      u64_min(load->bytes_max, LOAD_BYTES_MAX), &job->entries);
         } else {
@@ -443,6 +445,8 @@ int disk_workers_start(struct disk_workers *w, struct server_context *context,
 
     w->context = context;
     w->scrubber = scrubber;
+    w->reclaimer.pace.group_bytes =
+        u64_min(LOG_GROUP_BYTES, 1 + context->options->memory_limit / LOG_GROUP_SHARE);
     w->state_size = store_disk_size(data->state);
     int err = deletion_watch_new(context->dir->path, &w->deletions, error);
     err = err != OK ? err : log_reclaimer_start(&w->reclaimer, context, error);

@@ -13,6 +13,10 @@ enum {
     PAUSE_MAX_US = 60 * 1000 * 1000,
     PAUSE_FACTOR = 1000, /* times the duration of a trim that was not worthwhile */
     WORTHWHILE_BYTES = 16 << 20,
+    ONE_HEAP_BELOW = 1 << 30,
+    KEPT_SHARE = 64,
+    TIGHT_BYTES = 80 << 20, /* with less free memory, the gaps between large buffers matter */
+    TIGHT_MAPPED_BYTES = 512 << 10,
 };
 
 static size_t resident_bytes(void)
@@ -22,16 +26,26 @@ static size_t resident_bytes(void)
     return bytes;
 }
 
+/* A buffer with a mapping of its own is slower to make, but leaves no gap in the heap. */
+static void choose_mapped_size(uint64_t limit, uint64_t resident)
+{
+    if (limit < ONE_HEAP_BELOW) {
+        const bool tight = resident + u64_min(TIGHT_BYTES, limit / 2) > limit;
+        LIBC_TUNE_MALLOC(M_MMAP_THRESHOLD,
+                         tight ? TIGHT_MAPPED_BYTES : (int) (2 * limit / KEPT_SHARE));
+    }
+}
+
 /* Each thread has a heap of its own, whose free memory no other thread can use, and whose end no
  * trim returns. So the peaks of all threads would add up. */
 void heap_trimmer_fit(uint64_t limit)
 {
-    enum { ONE_HEAP_BELOW = 1 << 30, KEPT_SHARE = 64, KEPT_MAX = 256 << 20 };
+    enum { KEPT_MAX = 256 << 20 };
     LIBC_TUNE_MALLOC(M_TRIM_THRESHOLD, (int) u64_min(limit / KEPT_SHARE, KEPT_MAX));
     if (limit < ONE_HEAP_BELOW) {
         LIBC_TUNE_MALLOC(M_ARENA_MAX, 1);
-        LIBC_TUNE_MALLOC(M_MMAP_THRESHOLD, (int) (2 * limit / KEPT_SHARE));
     }
+    choose_mapped_size(limit, 0);
 }
 
 uint64_t heap_trimmer_run(struct heap_trimmer *t, uint64_t now_us)
@@ -44,7 +58,9 @@ uint64_t heap_trimmer_run(struct heap_trimmer *t, uint64_t now_us)
     libc_return_memory();
     uint64_t backoff_us = u64_min(PAUSE_FACTOR * (server_now_us() - before_us), PAUSE_MAX_US);
     size_t after_bytes = resident_bytes();
+    choose_mapped_size(t->limit, after_bytes);
     bool worthwhile = after_bytes + WORTHWHILE_BYTES <= before_bytes;
-    t->due_us = now_us + u64_max(PAUSE_MIN_US, worthwhile ? 0 : backoff_us);
+    bool small = t->limit < 4 * (uint64_t) TIGHT_BYTES; /* it can fill within a long pause */
+    t->due_us = now_us + u64_max(PAUSE_MIN_US, worthwhile || small ? 0 : backoff_us);
     return after_bytes;
 }

@@ -11,8 +11,9 @@
 
 #include <stdint.h>
 
-/* A new trimmer is all zero. */
+/* A new trimmer is all zero but for its limit. */
 struct heap_trimmer {
+    uint64_t limit; /* as for heap_trimmer_fit */
     uint64_t due_us;
 };
 

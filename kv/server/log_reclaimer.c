@@ -15,6 +15,8 @@ enum {
     SETTLE_LOOKS = 1000,
     SETTLE_LOOK_MS = 5,
     PACE_US = 1000 * 1000,
+    LARGE_WRITE = 256 << 10,
+    CROWDED_WAIT_MS = 2000, /* after a failure, a store stays crowded */
 };
 
 static void round_run(void *state, struct list *jobs)
@@ -78,14 +80,26 @@ static bool too_fast(const struct log_pace *pace)
            pace->written > room - room / 2 * PACE_US / (PACE_US + server_now_us() - began_us);
 }
 
+void log_await_memory(struct logstore *log)
+{
+    for (uint32_t ms = 0; ms < CROWDED_WAIT_MS && logstore_crowded(log); ms++) {
+        uv_sleep(1);
+    }
+}
+
 void log_pace_wait(struct log_pace *pace, const struct log_write *const *writes, uint32_t count)
 {
     uint64_t until_us = server_now_us() + pace->delay_max_us;
     while (count > 0 && too_fast(pace) && server_now_us() < until_us) {
         uv_sleep(1);
     }
+    bool large = false;
     for (uint32_t i = 0; i < count; i++) {
         uint64_t rows = 1 + (uint64_t) writes[i]->entries_count + writes[i]->promises_count;
         pace->written += writes[i]->bytes + rows * LOG_RULER_ENTRY_SIZE;
+        large = large || writes[i]->bytes > LARGE_WRITE;
+    }
+    if (large) {
+        log_await_memory(pace->log);
     }
 }

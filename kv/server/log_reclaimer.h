@@ -17,6 +17,7 @@
 /* All that the threads synod-log and synod-space get. The first three fields never change. */
 struct log_pace {
     struct logstore *log;
+    uint64_t group_bytes; /* writes share a sync until they have this size */
     uint64_t margin;
     uint64_t delay_max_us;     /* the log writer waits at most this long before one group */
     _Atomic uint64_t written;  /* bytes, since the last round began */
@@ -43,5 +44,8 @@ void log_reclaimer_consider(struct log_reclaimer *r, bool trimming);
 
 /* The log writer's thread calls this before each group. It counts the writes, and may wait. */
 void log_pace_wait(struct log_pace *pace, const struct log_write *const *writes, uint32_t count);
+
+/* Blocks a worker while logstore_crowded holds, but for about two seconds at most. */
+void log_await_memory(struct logstore *log);
 
 #endif

@@ -230,6 +230,7 @@ static void turn(uv_prepare_t *prepare)
     follow_status(s);
     disk_workers_measure(&s->disk, now);
     client_port_flush(&s->clients);
+    h->heap.limit = s->context.options->memory_limit;
     uint64_t resident_bytes = heap_trimmer_run(&h->heap, now);
     if (resident_bytes != 0) {
         replica_memory_measured(s->context.replica, resident_bytes);

@@ -127,3 +127,8 @@ uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes r
     return footprint_may_rewrite(tag, request) ? bytes
                                                : u64_min(bytes, footprint_of_deleting_all(s));
 }
+
+void footprint_limit_cache(struct state *s, uint64_t bytes)
+{
+    records_resize(&s->mvcc->records, u64_min(bytes, s->options.cache_bytes_max));
+}

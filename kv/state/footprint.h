@@ -25,4 +25,8 @@ bool footprint_may_rewrite(uint8_t tag, struct bytes request);
  * transaction counts with its larger branch. Each range takes logarithmic time. */
 uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes request);
 
+/* Limits the cache of values to this size, or to that of the state's options if that is lower. The
+ * surplus goes in the steps of state_work. */
+void footprint_limit_cache(struct state *s, uint64_t bytes);
+
 #endif

@@ -154,6 +154,15 @@ static void queue_ask(struct result *res)
     }
 }
 
+uint64_t state_result_missing_bytes(const struct state_result *pub)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < pub->missing && !pub->heads_only; i++) {
+        bytes += container_of(pub, struct result, pub)->missing[i]->weight;
+    }
+    return bytes;
+}
+
 struct revision state_result_missing(const struct state_result *pub, uint32_t i)
 {
     ASSERT(i < pub->missing);

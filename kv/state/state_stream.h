@@ -18,6 +18,9 @@ struct pb_gap;
  * a TAG_RANGE_PAGE that sorts or filters. A new state has the size 0, and streams nothing. */
 void state_stream_above(struct state *s, size_t size);
 
+/* Returns the size of the rows that the result is missing, as far as the index knows it. */
+uint64_t state_result_missing_bytes(const struct state_result *pub);
+
 /* Returns the number of gaps in the response, which is 0 unless the result is streamed. The result
  * keeps the array. The prev_kv of a put stays in the response, too, but without key and value. */
 uint32_t state_stream_gaps(const struct state_result *res, const struct pb_gap **ret_gaps);

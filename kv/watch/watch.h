@@ -97,7 +97,8 @@ void *watch_hub_next_ready(struct watch_hub *hub);
 
 /* The owner of a stream that has to be freed now, or NULL. Each stream may queue a revision of any
  * size. So the one with the oldest events goes when the others hold 4 * bytes_max beside them.
- * Under critical pressure, it goes when all streams together hold well over bytes_max. */
+ * Under pressure, bytes_max is enough for that. Under critical pressure, it also goes when all
+ * streams together hold well over bytes_max. */
 void *watch_hub_overdrawn(const struct watch_hub *hub);
 
 /* Takes the next response; false: there is none now. Its events are borrowed until the next call of

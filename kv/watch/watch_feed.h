@@ -22,6 +22,8 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us);
 bool watch_hub_borrows_memory(const struct watch_hub *hub);
 /* Under pressure, a run cancels the watchers whose events of one revision exceed bytes_max. */
 void watch_hub_set_pressure(struct watch_hub *hub, enum pressure pressure);
+/* Changes watch_options.bytes_max. */
+void watch_hub_set_bytes_max(struct watch_hub *hub, size_t bytes);
 
 /* When it has to run again, even if the state stays the same; UINT64_MAX: never. */
 uint64_t watch_hub_deadline(const struct watch_hub *hub);

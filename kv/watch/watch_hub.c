@@ -232,6 +232,11 @@ bool watch_hub_borrows_memory(const struct watch_hub *hub)
     return hub->bytes + hub->draft_bytes > hub->options.bytes_max;
 }
 
+void watch_hub_set_bytes_max(struct watch_hub *hub, size_t bytes)
+{
+    hub->options.bytes_max = bytes;
+}
+
 void watch_hub_set_pressure(struct watch_hub *hub, enum pressure pressure)
 {
     hub->pressure = pressure;
@@ -278,6 +283,9 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
     for (uint32_t i = 0; i < READERS; i++) {
         struct watch_reader *reader = &hub->readers[i];
         for (uint64_t end = hub->work + WORK_MAX; hub->work < end && reader_can_run(hub, i);) {
+            if (hub->pressure != PRESSURE_NONE && watch_hub_overdrawn(hub) != NULL) {
+                break; /* that stream must free its events first */
+            }
             if (reader->count == 0) {
                 reader_open(reader, s, cohort_at(hub, reader_task(hub, i)), hub->cleared);
                 hub->work += reader->count;

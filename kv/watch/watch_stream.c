@@ -456,7 +456,8 @@ void *watch_hub_overdrawn(const struct watch_hub *hub)
         hub->bytes > hub->options.bytes_max + OVERDRAFT * hub->options.fragment_bytes) {
         return oldest->owner;
     }
-    return (hub->bytes - oldest->bytes) / OVERDRAFT > hub->options.bytes_max ? oldest->owner : NULL;
+    const size_t overdraft = hub->pressure == PRESSURE_NONE ? OVERDRAFT : 1;
+    return (hub->bytes - oldest->bytes) / overdraft > hub->options.bytes_max ? oldest->owner : NULL;
 }
 
 /* ---- streams ---- */

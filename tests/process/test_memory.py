@@ -1,7 +1,10 @@
 """A node stays within its cgroup's memory limit, and returns the memory of keys that are gone."""
 
+import contextlib
+import http.client
 import os
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -28,6 +31,27 @@ def test_large_puts_stay_within_the_limit():
         fill(c, "--total 1000 --value-size 100000 --clients 16")
         assert c.oom_kills() == 0
         c[1].says("memory is limited to 96 MiB")
+
+
+def test_large_puts_wait_at_a_node_with_the_smallest_buffers():
+    with one_node(memory_bytes="32MiB") as c:
+        c.start()
+        fill(c, "--total 60 --key-space 5 --value-size 1000000 --clients 8")
+
+
+def test_little_waits_in_the_socket_of_a_client_that_does_not_read():
+    with one_node(memory_bytes="128MiB") as c, contextlib.closing(http.client.HTTPConnection(c[1].endpoint)) as client:
+        c.start()
+        fill(c, "--total 100 --value-size 100000 --clients 4")
+        client.request("POST", "/v3/kv/range", '{"key": "aw==", "range_end": "bA=="}')
+
+        def unsent():
+            assert c[1].ready()  # The node has had another turn.
+            rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()]
+            return sum(int(row[4].split(":")[0], 16) for row in rows if row[1].endswith(f":{c[1].client_port:04X}"))
+
+        wait_for(lambda: unsent() > 8000, "the socket to fill")
+        assert max(unsent() for _ in range(30)) < MIB / 4
 
 
 def test_why_warns_without_the_alarm_too():

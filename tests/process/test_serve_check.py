@@ -43,6 +43,8 @@ def edit(c, old, new):
 def test_a_file_that_will_hurt():
     for nodes, sections, code, text in (
             (3, {}, OK, "nothing to mend"),
+            (3, {"limits": {"memory_bytes": "128MiB"}}, OK, "nothing to mend"),
+            (3, {"limits": {"memory_bytes": "128MiB", "values_cache_bytes": "32MiB"}}, OK, "warning: FILE: caches and"),
             (2, {}, OK, "warning: FILE: 2 members tolerate no failure"),
             (40, {}, OK, "warning: FILE: an even number"),
             (1, {"storage": {"log": "memory"}}, REFUSED, "problem: FILE: storage.log is memory"),

@@ -137,6 +137,16 @@ TEST(test_api_share_an_operator_passes_a_full_replica_and_a_full_queue)
     assert_int_equal(alarm->status, GRPC_OK);
 }
 
+TEST(test_api_share_a_delete_overtakes_the_waiting_puts_of_its_own_client)
+{
+    (void) put("a");
+    const struct front_call *del = front_unary("/etcdserverpb.KV/DeleteRange", API_DELETE("a"));
+    front_settle();
+    assert_int_equal(front.api->share.accounts.root.held[FAIR_WAITING], 1);
+    assert_int_equal(puts_applied(), CALLS_MAX + 1); /* the delete has found nothing */
+    assert_int_equal(del->status, GRPC_OK);
+}
+
 TEST(test_api_share_a_connection_that_fills_the_queue_is_not_read_unless_it_renews_leases)
 {
     for (uint32_t i = 0; i < WAITING_MAX; i++) {

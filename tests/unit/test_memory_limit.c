@@ -84,26 +84,82 @@ TEST(test_memory_limit_without_a_number_is_that_of_the_machine)
     assert_int_equal(memory_limit_read(root), machine);
 }
 
-TEST(test_memory_limit_lowers_only_defaults_and_only_below_a_gibibyte)
+static struct memory_request request_of(const char *text, uint64_t limit, const char *store)
 {
-    assert_ok(config_parse(bytes_str(MEMBERS "limits.call_bytes_max: 64MiB"), "f", &config, NULL));
-    const struct config small = memory_limit_fit(config, 128 * CONFIG_MIB);
-    assert_int_equal(small.limits.values_cache_bytes, 8 * CONFIG_MIB);
-    assert_int_equal(small.limits.call_bytes_max, 64 * CONFIG_MIB);
-    for (uint64_t limit = CONFIG_GIB; limit != 0; limit *= 2) {
-        const struct config ample = memory_limit_fit(config, limit);
-        assert_string_equal(config_settings(&ample, &config->arena),
-                            config_settings(config, &config->arena));
+    config_free(config);
+    assert_ok(config_parse(bytes_str(text), "f", &config, NULL));
+    struct memory_request request =
+        memory_limit_request(config, limit, store_by_name(store)->memory);
+    request.members = 3;
+    return request;
+}
+
+TEST(test_memory_limit_pools_fit_beside_any_state_from_128_mib_up)
+{
+    for (uint32_t i = 0; store_at(i) != NULL; i++) {
+        struct memory_request r = request_of(MEMBERS, 0, store_at(i)->name);
+        for (r.limit = 128 * CONFIG_MIB; r.limit < 1024 * CONFIG_GIB; r.limit += r.limit / 8) {
+            r.members = r.limit < 256 * CONFIG_MIB ? 3 : 5;
+            const struct memory_plan empty = memory_plan_make(&r, 0);
+            for (uint64_t eighths = 0; eighths <= 8; eighths++) {
+                const uint64_t held = memory_plan_state_max(r.limit) * eighths / 8;
+                const struct memory_plan p = memory_plan_make(&r, held);
+                assert_in_range(p.total, held, r.limit);
+                assert_true(p.sizes[MEMORY_CALLS] >= config->limits.request_bytes_max);
+                assert_true(p.sizes[MEMORY_CLIENTS] / 4 >= config->limits.receive_bytes_max);
+                assert_memory_equal(p.sizes, empty.sizes, MEMORY_CLIENTS * sizeof p.sizes[0]);
+            }
+        }
     }
+}
+
+TEST(test_memory_limit_mark_of_the_alarm_is_as_released)
+{
+    assert_int_equal(memory_plan_state_max(16 * CONFIG_MIB), 4 * CONFIG_MIB);
+    assert_int_equal(memory_plan_state_max(128 * CONFIG_MIB), 82208360);
+    assert_int_equal(memory_plan_state_max(4 * CONFIG_GIB), 3925029684);
+}
+
+TEST(test_memory_limit_ample_memory_lowers_nothing)
+{
+    const char *const texts[] = {MEMBERS, MEMBERS "limits.values_cache_bytes: 4GiB",
+                                 MEMBERS "limits.clients_bytes_max: 1024GiB"};
+    for (uint32_t i = 0; store_at(i) != NULL; i++) {
+        for (size_t k = 0; k < ARRAY_SIZE(texts); k++) {
+            const struct memory_request r = request_of(texts[k], 8 * CONFIG_GIB, store_at(i)->name);
+            const struct config fitted = memory_limit_fit(config, &r);
+            assert_string_equal(config_settings(&fitted, &config->arena),
+                                config_settings(config, &config->arena));
+        }
+    }
+}
+
+TEST(test_memory_limit_size_that_is_set_stays_and_the_others_make_room)
+{
+    struct memory_request r = request_of(MEMBERS, 128 * CONFIG_MIB, "segments");
+    const struct config usual = memory_limit_fit(config, &r);
+    r = request_of(MEMBERS "limits.values_cache_bytes: 64MiB", r.limit, "segments");
+    const struct config fitted = memory_limit_fit(config, &r);
+    assert_int_equal(fitted.limits.values_cache_bytes, 64 * CONFIG_MIB);
+    assert_true(fitted.limits.clients_bytes_max < usual.limits.clients_bytes_max);
+    assert_true(memory_plan_make(&r, memory_plan_state_max(r.limit)).total > r.limit);
+}
+
+TEST(test_memory_limit_log_is_shorter_only_if_its_rows_take_memory)
+{
+    struct memory_request r = request_of(MEMBERS, 128 * CONFIG_MIB, "segments");
+    assert_in_range(memory_limit_fit(config, &r).limits.log_keep_entries, 10000, 100000);
+    r = request_of(MEMBERS, r.limit, "leveldb");
+    assert_int_equal(memory_limit_fit(config, &r).limits.log_keep_entries, 1000000);
 }
 
 TEST(test_memory_limit_keeps_a_configuration_valid)
 {
     const char *text = MEMBERS "storage.flush_bytes: 40MiB\nlimits: {request_bytes_max: 20MiB, "
                                "receive_bytes_max: 21MiB, frame_bytes_max: 30MiB}";
-    assert_ok(config_parse(bytes_str(text), "f", &config, NULL));
     for (uint64_t limit = 1; limit != 0; limit *= 2) {
-        const struct config fitted = memory_limit_fit(config, limit);
+        const struct memory_request r = request_of(text, limit, "leveldb");
+        const struct config fitted = memory_limit_fit(config, &r);
         assert_ok(config_check(&(struct config_source) {.file = "f"}, &fitted));
     }
 }

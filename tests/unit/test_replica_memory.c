@@ -3,6 +3,8 @@
  */
 #include <stdio.h>
 
+#include "kv/replica/replica_backlog.h"
+#include "kv/replica/replica_defaults.h"
 #include "kv/state/session/session.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
@@ -146,4 +148,97 @@ TEST(test_replica_memory_reload_turns_the_alarm_and_the_refusal_off)
     assert_int_equal(node_status().alarms_count, 0);
     write_now(DELETE("0", "9"));
     assert_int_equal(node_status().keys, 0);
+}
+
+static void start_planned(uint64_t limit)
+{
+    node.options.memory =
+        (struct memory_request) {.limit = limit, .request_bytes = DEFAULT_REQUEST_BYTES};
+    for (enum memory_size i = 0; i < MEMORY_SIZES; i++) {
+        node.options.memory.sizes[i].usual = DEFAULT_CALL_BYTES;
+    }
+    node.options.gossip_us = 100000;
+    node.options.flush_us = 1000;
+    node_start_leading();
+}
+
+static char large[1 << 20];
+
+TEST(test_replica_memory_pools_shrink_and_grow_with_the_state)
+{
+    start_planned(128 << 20);
+    const struct replica_options *o = replica_current_options(node.replica);
+    const uint64_t calls = o->call_bytes_max;
+    const uint64_t clients = replica_clients_bytes_max(node.replica);
+    const uint64_t window = node.engine.engine.flows[1].limits.window_max;
+    for (large[0] = 'a'; large[0] < 'i'; large[0]++) {
+        write_now(API_PUT(bytes_of(large, sizeof large), ""));
+    }
+    const uint64_t lowered = o->call_bytes_max;
+    assert_in_range(lowered, DEFAULT_REQUEST_BYTES, calls - 1);
+    assert_true(replica_clients_bytes_max(node.replica) < clients);
+    assert_true(node.engine.engine.flows[1].limits.window_max < window);
+    replica_reload(node.replica, &node.options);
+    assert_true(o->call_bytes_max < calls);
+    write_now(DELETE("a", "z"));
+    compact_now();
+    assert_true(o->call_bytes_max > lowered);
+}
+
+TEST(test_replica_memory_slow_log_holds_back_writes_and_the_entries_of_peers)
+{
+    start_planned(LIMIT);
+    assert_ok(offer(API_PUT("a", bytes_of(large, sizeof large)), 0));
+    node_turn();
+    node_choose_next();
+    assert_ok(offer(API_PUT("b", ""), 0));
+    node_turn();
+    assert_int_equal(node.engine.proposed_count, 1);
+
+    struct entry entry = {.index = 3, .epoch = 1, .value = node.engine.proposed[0]};
+    node_choose(entry.value);
+    assert_ok(node_hear(2, RAFT_APPEND, .epoch = 1, .entries = &entry, .entries_count = 1));
+    assert_int_equal(node.engine.stepped_count, 0);
+    node_settle();
+    assert_int_equal(node.engine.proposed_count, 2);
+    assert_ok(node_hear(2, RAFT_APPEND, .epoch = 1, .entries = &entry, .entries_count = 1));
+    assert_int_equal(node.engine.stepped_count, 1);
+}
+
+TEST(test_replica_memory_gets_read_only_a_pool_of_rows_at_a_time)
+{
+    start_planned(LIMIT);
+    write_now(API_PUT("a", bytes_of(large, 100000)));
+    gossip_round();
+    for (uint64_t call = 1000; call < 1050; call++) {
+        assert_ok(node_get(call, "a", true));
+    }
+    node_turn();
+    assert_in_range(node.fetches_count, 2, 10);
+    node_settle();
+    assert_true(replica_idle(node.replica));
+}
+
+static bool accept_arrives(struct entry entry, uint64_t commit)
+{
+    const uint32_t before = node.engine.stepped_count;
+    assert_ok(node_hear(2, PAXOS_ACCEPT, .epoch = 1, .commit = commit, .entries = &entry,
+                        .entries_count = 1));
+    return node.engine.stepped_count > before;
+}
+
+TEST(test_replica_memory_entries_after_a_gap_are_dropped_only_if_the_gap_can_be_learned)
+{
+    node.options.log_memory_max = 1;
+    start_planned(LIMIT);
+    write_now(API_PUT("a", bytes_of(large, sizeof large)));
+    struct entry entry = {.index = 10, .epoch = 1, .value = node.engine.proposed[0]};
+    assert_true(accept_arrives(entry, 9));
+    for (; entry.index < 15; entry.index++) {
+        assert_ok(log_accept(node.engine.engine.log, &entry));
+    }
+    assert_false(accept_arrives(entry, 9));
+    assert_true(accept_arrives(entry, 1));
+    entry.index = 2;
+    assert_true(accept_arrives(entry, 9));
 }

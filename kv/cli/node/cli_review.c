@@ -3,6 +3,7 @@
  */
 #include "kv/cli/node/cli_review.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <uv.h>
@@ -222,6 +223,20 @@ static void review_settings(struct review *r)
     }
 }
 
+static void review_memory(struct review *r)
+{
+    const uint64_t limit = r->memory->limit;
+    const uint64_t state = memory_plan_state_max(limit);
+    const uint64_t total = memory_plan_make(r->memory, state).total;
+    if (total > limit) {
+        findings_add(&r->findings, FINDING_WARNING, r->config->file,
+                     "caches and buffers may take %" PRIu64 " MiB, but a full store leaves only "
+                     "%" PRIu64 " of the node's %" PRIu64 " MiB, so it may run out of memory "
+                     "before the alarm; give it more, or lower the sizes that are set",
+                     ((total - state - 1) >> 20) + 1, (limit - state) >> 20, limit >> 20);
+    }
+}
+
 const char *review_log_store(struct cli *cli, const struct config *c, const char *dir)
 {
     const char *found = store_kind_at(node_dir_path(dir, "log").text, c->storage.log);
@@ -288,6 +303,7 @@ int review_run(struct review *r, const struct tls_files *tls)
     const struct config *c = r->config;
     bool valid = true;
     review_settings(r);
+    review_memory(r);
     review_addresses(r, tls->cert != NULL);
     if (r->data_dir != NULL) {
         review_disk(r);

@@ -19,6 +19,7 @@ struct server_options;
 struct review {
     struct cli *cli;
     const struct config *config;
+    const struct memory_request *memory;
     const char *data_dir;      /* NULL unless the user has chosen a node */
     const char *listen_peer;   /* HOST:PORT, or "" */
     const char *listen_client; /* a list of URLs, or "" */

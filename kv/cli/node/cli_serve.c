@@ -76,6 +76,7 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
     code = code != CLI_OK ? code : serve_map_options(cli, args, s);
     struct review r = {.cli = cli,
                        .config = c,
+                       .memory = &o->replica.memory,
                        .data_dir = all ? NULL : o->dir.path,
                        .listen_peer = o->listen_peer,
                        .listen_client = o->listen_client,

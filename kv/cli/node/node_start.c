@@ -232,7 +232,7 @@ int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s)
     if (other != NULL && s->options.dir.create) {
         DIAG_WARN("data directory %s has no data; %s", s->options.dir.path, other);
     }
-    memory_limit_log(s->config, s->options.memory_limit);
+    memory_limit_log(s->config, &s->options.replica.memory);
     heap_trimmer_fit(s->options.memory_limit);
     s->cli = cli;
     s->args = args;

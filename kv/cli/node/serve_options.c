@@ -211,8 +211,8 @@ int serve_map_options(struct cli *cli, const struct cli_args *args, struct serve
     }
     o->replica.first_revision = first == 1 ? 0 : first;
     o->settings = config_settings(s->config, &cli->arena);
-    config_apply(s->config, o);
     map_places(cli, s->config, args, o);
+    config_apply(s->config, o);
     serve_map_tls(cli, s->config, args, o);
     code = check_tls(cli, s);
     if (code != CLI_OK) {
@@ -230,7 +230,7 @@ int serve_map_options(struct cli *cli, const struct cli_args *args, struct serve
 
 int serve_map_directory(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
-    config_apply(s->config, &s->options);
     map_places(cli, s->config, args, &s->options);
+    config_apply(s->config, &s->options);
     return map_cluster(cli, s);
 }

@@ -24,6 +24,8 @@
 
 enum {
     CACHE_SIZE = 8 << 20, /* hardly anything is read twice */
+    FRUGAL_BUFFER = 16 << 20, /* by default, only a lack of memory makes the buffer smaller */
+    FRUGAL_BATCH = 1 << 20,   /* a frugal log does not keep the memory of a larger batch */
     /* More than a log can have written or a node can have started since any copy of it was made. */
     WRITTEN_LEAP_BITS = 40,
     STARTS_LEAP_BITS = 24,
@@ -109,9 +111,11 @@ int logstore_open(const struct store_ops *rows, const char *path,
     s->batch = store_batch_new();
     s->format_max = options->format_max == 0 ? FORMAT_NEWEST : options->format_max;
     size_t buffer = options->write_buffer_size;
+    s->frugal = buffer != 0 && buffer < FRUGAL_BUFFER;
     const struct store_options store_options = {
         .write_buffer_size = buffer == 0 ? DEFAULT_WRITE_BUFFER_BYTES : buffer,
         .cache_size = CACHE_SIZE,
+        .frugal = s->frugal,
         .create = options->create != NULL,
         .initial = options->create != NULL ? s->batch : NULL,
         .read_only = options->read_only,
@@ -290,6 +294,10 @@ static int commit_batch(struct logstore *s, const struct log_cursors *at)
         s->at = *at;
         s->format = (uint16_t) u64_max(s->format, s->format_signed);
     }
+    if (s->frugal && store_batch_size(s->batch) > FRUGAL_BATCH) {
+        store_batch_free(s->batch);
+        s->batch = store_batch_new();
+    }
     return s->failure;
 }
 
@@ -430,6 +438,11 @@ int logstore_release(struct logstore *s)
 bool logstore_settled(struct logstore *s)
 {
     return store_settled(s->store);
+}
+
+bool logstore_crowded(struct logstore *s)
+{
+    return s->frugal && store_crowded(s->store);
 }
 
 int logstore_scrub(struct logstore *s, uint64_t *bytes, struct error *error)

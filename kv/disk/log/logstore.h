@@ -189,6 +189,9 @@ MUST_USE int logstore_reclaim(struct logstore *s, uint64_t size_min);
 /* As store_settled. */
 bool logstore_settled(struct logstore *s);
 
+/* Whether reads and large writes should wait, to save memory. Any thread may call this. */
+bool logstore_crowded(struct logstore *s);
+
 /* Replaces the founders' table. Durable on return. Errors: as logstore_write. */
 MUST_USE int logstore_configure(struct logstore *s, const struct configuration *configuration);
 

@@ -24,6 +24,7 @@ struct logstore {
     struct store *store;
     char *path;
     bool read_only;
+    bool frugal;   /* see store_options */
     bool salvaged; /* any entry may be missing, also under Raft */
     struct identity identity;
     uint16_t format_max;

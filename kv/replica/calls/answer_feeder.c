@@ -200,7 +200,10 @@ int answer_feed_read(struct answer_feed *feed, struct buf *out, size_t size_max)
 
 static bool may_load(const struct answer_feeder *a)
 {
+    /* A page may turn out to be as large as a request. */
+    const uint64_t loading_bytes = a->loading * a->ctx->options.memory.request_bytes;
     return !list_empty(&a->admitted) && a->loading < LOADING_MAX &&
+           loading_bytes < a->ctx->pools.results &&
            a->page_bytes < a->ctx->options.results_bytes_max;
 }
 

@@ -96,8 +96,8 @@ void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
     }
     /* One batch always fits, because its sender may have a higher limit and would retry forever. */
     bool urgent = m->commit != 0 && value->bytes.size <= URGENT_BYTES_MAX;
-    bool full =
-        !urgent && q->bytes > 0 && q->bytes + value->bytes.size > q->ctx->options.call_bytes_max;
+    uint64_t max = u64_max(q->ctx->options.call_bytes_max, q->ctx->pools.forwards);
+    bool full = !urgent && q->bytes > 0 && q->bytes + value->bytes.size > max;
     if (!leading(q->ctx) || q->count >= (urgent ? 2 : 1) * FORWARDS_MAX || full) {
         reject(q, m->from, m->ctx);
         return;
@@ -124,7 +124,8 @@ bool forward_queue_propose(struct forward_queue *q, bool urgent)
     struct forward *f = list_entry(node, struct forward, node);
     if (!leading(ctx)) {
         reject(q, f->from, f->id);
-    } else if (context_overloaded(ctx) || !consensus_can_propose(ctx->consensus) ||
+    } else if (context_overloaded(ctx) || (!urgent && context_log_full(ctx)) ||
+               !consensus_can_propose(ctx->consensus) ||
                consensus_propose(ctx->consensus, f->value) != OK) {
         return false;
     } else if (!engine_has_leader(ctx->engine)) {

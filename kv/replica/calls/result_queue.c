@@ -2,6 +2,8 @@
 #include "kv/replica/calls/result_queue.h"
 
 #include "base/mem.h"
+#include "kv/disk/store_fetch.h"
+#include "kv/state/state_stream.h"
 
 enum {
     TURN_STEPS = 2,
@@ -88,7 +90,8 @@ static void fetches_start(struct result_queue *q)
     while (!list_empty(&q->waiting)) {
         struct fetch *f = list_entry(list_first(&q->waiting), struct fetch, node);
         if (q->rows_in_flight > 0 &&
-            q->rows_in_flight + f->count > q->ctx->options.fetch_rows_max) {
+            (q->rows_in_flight + f->count > q->ctx->options.fetch_rows_max ||
+             q->bytes_in_flight >= q->ctx->pools.results)) {
             return;
         }
         list_remove(&f->node);
@@ -98,6 +101,8 @@ static void fetches_start(struct result_queue *q)
             list_push_back(&q->runnable, &f->node);
         } else {
             q->rows_in_flight += f->count;
+            f->bytes = u64_min(state_result_missing_bytes(f->result), STORE_FETCH_BYTES);
+            q->bytes_in_flight += f->bytes;
             row_fetcher_start(q->fetcher, f);
         }
     }
@@ -246,6 +251,7 @@ int result_queue_fetched(struct result_queue *q, struct fetch *f, struct blob *c
     int err = OK;
     ASSERT(q->rows_in_flight >= f->count);
     q->rows_in_flight -= f->count;
+    q->bytes_in_flight -= f->bytes;
     f->count = 0;
     q->bytes -= f->result->bytes;
     for (uint32_t i = 0; i < count; i++) {

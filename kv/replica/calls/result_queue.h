@@ -29,15 +29,16 @@ struct result_queue {
     struct row_fetcher *fetcher;
 
     /* The fetch of an unfinished result is in one of these lists, unless it is being read. */
-    struct list runnable;    /* it can take a step */
-    struct list parked;      /* it waits for memory */
-    struct list waiting;     /* it waits for its turn to have rows read */
-    struct fetch *first;     /* the one that goes on regardless of memory, or NULL */
-    uint64_t rows_in_flight; /* how many rows are being read for results */
-    uint64_t rows_waiting;   /* how many the fetches in `waiting` need */
-    uint64_t bytes;          /* the memory of all unfinished results */
-    uint64_t sending_bytes;  /* the memory of the finished ones that are being sent */
-    uint64_t work;           /* how much has been done in this turn */
+    struct list runnable;     /* it can take a step */
+    struct list parked;       /* it waits for memory */
+    struct list waiting;      /* it waits for its turn to have rows read */
+    struct fetch *first;      /* the one that goes on regardless of memory, or NULL */
+    uint64_t rows_in_flight;  /* how many rows are being read for results */
+    uint64_t bytes_in_flight; /* about how large those rows are */
+    uint64_t rows_waiting;    /* how many the fetches in `waiting` need */
+    uint64_t bytes;           /* the memory of all unfinished results */
+    uint64_t sending_bytes;   /* the memory of the finished ones that are being sent */
+    uint64_t work;            /* how much has been done in this turn */
     enum pressure pressure;
 
     struct list compactions; /* calls that wait until the space of a compaction is released */

@@ -17,6 +17,7 @@ struct fetch {
     uint64_t id;
     struct revision *revisions; /* the rows to read; the fetch owns the array */
     uint32_t count;
+    uint64_t bytes;              /* what the result queue expects the rows to take */
     uint32_t optional;           /* the driver may leave out this many at the end */
     bool heads_only;             /* See replica_fetch. */
     struct state_result *result; /* the result that it serves and owns, or NULL */

@@ -9,6 +9,7 @@
 
 #include "base/timer_wheel.h"
 #include "consensus/mark.h"
+#include "consensus/flow.h"
 #include "kv/replica/replica.h"
 
 /* Says which module a timer in the wheel belongs to. */
@@ -33,6 +34,9 @@ struct context {
     bool started;    /* the cluster is bootstrapped and the first tick has come: the engine runs */
     bool stopping;   /* a graceful stop has begun */
     uint64_t stored; /* the id of the last write of the log that is durable */
+    struct flow unstored; /* the writes after that one; only their bytes are of interest */
+
+    struct memory_plan pools; /* the pool sizer sets this, and lowers `options` to match */
 
     /* The engine's status, which replica.c refreshes whenever it may have changed. */
     uint32_t configuration;
@@ -88,6 +92,12 @@ static inline uint64_t context_peer_timeout_us(const struct context *ctx)
 static inline bool context_overloaded(const struct context *ctx)
 {
     return state_backlog(ctx->state) > ctx->options.unwritten_max;
+}
+
+/* Whether so many entries wait for the log's disk that only urgent batches may be proposed. */
+static inline bool context_log_full(const struct context *ctx)
+{
+    return ctx->unstored.bytes > ctx->pools.unstored;
 }
 
 static inline bool context_switching(const struct context *ctx)

@@ -5,29 +5,19 @@
 #include "kv/state/footprint.h"
 
 enum {
-    PROGRAM_BYTES = 20 << 20,    /* the program, its threads, and buffers at their smallest */
-    AMPLE_BYTES = 1 << 30,       /* the default caches and buffers grow with the limit up to this */
-    CACHES_SHARE = 10,           /* caches take one part in this many of that */
-    CHANGES_SHARE = 10,          /* a full state leaves one part in this many for changes */
-    OVERHEAD_SHARE = 32,         /* page tables, gaps in the heap and the indexes of tables */
-    STATE_SHARE_MIN = 4,         /* even a tiny node has one part in this many for the state */
+    PROGRAM_BYTES = 20 << 20,    /* a process is at least this much larger than its state */
+    AMPLE_BYTES = 1 << 30,       /* with this much to spare, no transaction is too large */
+    SMALL_SHARE = 10,            /* a state is small up to one part in this many of its maximum */
     CHANGES_BYTES_MIN = 1 << 20, /* an overfull node must still be able to delete */
     BACKLOG_SHARE = 4,
     CLEAR_PERCENT = 95,
 };
 
-/* Returns the part of a limit that the state and its changes share. */
-static uint64_t usable(uint64_t limit)
-{
-    uint64_t reserve =
-        PROGRAM_BYTES + u64_min(limit, AMPLE_BYTES) / CACHES_SHARE + limit / OVERHEAD_SHARE;
-    return limit - u64_min(limit, reserve);
-}
-
 /* Returns how much a node with this limit has left for changes. */
 static uint64_t changes_max(const struct memory_monitor *m, uint64_t limit)
 {
-    return u64_max(usable(limit), m->held_bytes + CHANGES_BYTES_MIN) - m->held_bytes;
+    const uint64_t usable = memory_plan_state_and_changes_max(limit);
+    return u64_max(usable, m->held_bytes + CHANGES_BYTES_MIN) - m->held_bytes;
 }
 
 /* Returns the lowest limit that a member has reported, or UINT64_MAX. A voter that is down counts,
@@ -61,9 +51,7 @@ void memory_monitor_measured(struct memory_monitor *m, uint64_t resident_bytes)
 
 uint64_t memory_monitor_state_max(const struct memory_monitor *m)
 {
-    const uint64_t limit = m->ctx->options.memory_limit;
-    const uint64_t changes = u64_min(limit, AMPLE_BYTES) / CHANGES_SHARE;
-    return u64_max(usable(limit), changes + limit / STATE_SHARE_MIN) - changes;
+    return memory_plan_state_max(m->ctx->options.memory_limit);
 }
 
 bool memory_monitor_full(const struct memory_monitor *m, bool alarm)
@@ -95,11 +83,40 @@ bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_a
     return true;
 }
 
+/* Whether the slot has a value of this ballot, so that the sender's commit index will settle it. */
+static bool holds(const struct log *log, uint64_t index, uint64_t ballot)
+{
+    const struct slot *slot = log_slot(log, index);
+    return slot != NULL && slot->value != NULL && slot->epoch == ballot;
+}
+
+bool memory_monitor_drops(const struct memory_monitor *m, const struct peer *from,
+                          const struct message *message)
+{
+    const struct context *ctx = m->ctx;
+    if (message->type >= MSG_REPLICA_FORWARD || message->type == MSG_PAXOS_PROMISE) {
+        return false;
+    }
+    /* A single leader with equal memory never has this much in flight. */
+    if (ctx->unstored.bytes > ctx->pools.unstored + ctx->options.memory.request_bytes) {
+        return true;
+    }
+    /* Paxos accepts entries after a gap, and they cannot leave memory until it is closed. Dropping
+     * them blocks nothing if the sender knows what is chosen there. */
+    return message->type == MSG_PAXOS_ACCEPT &&
+           log_memory(ctx->log) >
+               ctx->options.log_memory_max + ctx->pools.unstored + ctx->pools.forwards &&
+           message->entries[0].index > log_commit(ctx->log) + 1 &&
+           u64_max(from->applied, message->commit) > log_commit(ctx->log) &&
+           !holds(ctx->log, log_commit(ctx->log) + 1, message->epoch);
+}
+
 bool memory_monitor_backlogged(const struct memory_monitor *m)
 {
     const uint64_t limit = m->ctx->options.memory_limit;
-    return limit != 0 &&
-           footprint_of_unwritten(m->ctx->state) > changes_max(m, limit) / BACKLOG_SHARE;
+    const uint64_t bytes = footprint_of_unwritten(m->ctx->state);
+    return bytes > m->ctx->pools.backlog ||
+           (limit != 0 && bytes > changes_max(m, limit) / BACKLOG_SHARE);
 }
 
 /* A small state is not worth dropping. The other state may have lost large values but no keys, so
@@ -108,5 +125,5 @@ bool memory_monitor_fits_second_state(const struct memory_monitor *m, uint64_t p
 {
     const uint64_t max = memory_monitor_state_max(m);
     const uint64_t own = footprint_of_state(m->ctx->state);
-    return max == 0 || own <= max / CHANGES_SHARE || 100 + u64_max(percent, 100) <= max * 100 / own;
+    return max == 0 || own <= max / SMALL_SHARE || 100 + u64_max(percent, 100) <= max * 100 / own;
 }

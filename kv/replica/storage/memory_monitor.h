@@ -1,8 +1,7 @@
 /*
  * memory_monitor.h - keeps the state within the node's memory limit (docs/guide/memory.md).
  *
- * The limit has three parts: the state, which only deletes and compactions shrink; a fixed reserve
- * for the program and its caches; and the rest, which holds changes until they are on the disk.
+ * Only deletes and compactions shrink the state, and memory_plan.h divides up the rest.
  * Only the size of the state decides whether memory is full, so no burst raises an alarm.
  *
  * An entry is flushed as a whole, so all of its tombstones must fit into the rest on every member.
@@ -39,6 +38,9 @@ bool memory_monitor_full(const struct memory_monitor *m, bool alarm);
 
 /* Whether every member has the memory for the deletes of this write, which is queued next. */
 bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_args *args);
+/* Whether the log lacks the memory for the entries of this message, which then counts as lost. */
+bool memory_monitor_drops(const struct memory_monitor *m, const struct peer *from,
+                          const struct message *message);
 /* Whether the changes that wait for the disk leave too little memory for the next entry. */
 bool memory_monitor_backlogged(const struct memory_monitor *m);
 /* Whether this state leaves room for another whose rows are `percent` % as large. */

@@ -428,7 +428,8 @@ void snapshot_receiver_receive(struct snapshot_receiver *rx, const struct peer *
     /* A sender that has restarted may answer a late request with a new snapshot. */
     in->incarnation = in->incarnation == 0 ? peer->incarnation : in->incarnation;
     in->broken = in->broken || m->reject || peer->incarnation != in->incarnation;
-    if (m->last == in->chunks.first || in->chunks.bytes < 2 * (uint64_t) FLOW_WINDOW_MAX) {
+    const uint64_t window = rx->ctx->pools.sizes[MEMORY_WINDOW];
+    if (m->last == in->chunks.first || in->chunks.bytes < 2 * (window + WRITE_BYTES_MAX)) {
         chunk_ring_put(&in->chunks, m);
     }
     if (in->stage == INSTALL_ASKING) {

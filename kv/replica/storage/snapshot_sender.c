@@ -157,7 +157,8 @@ static void source_begin(struct snapshot_sender *tx, const struct peer *peer,
                           .configuration = m->stamp.number};
     flow_init(&s->flow,
               (struct flow_limits) {.messages_max = s->pipelined ? CHUNK_RING_SIZE : 1,
-                                    .timeout_min_us = tx->ctx->options.consensus.resend_us});
+                                    .timeout_min_us = tx->ctx->options.consensus.resend_us,
+                                    .window_max = tx->ctx->pools.sizes[MEMORY_WINDOW]});
 }
 
 /* The receiver has written all chunks before m->last. It may also probe, or miss a chunk. */

@@ -326,3 +326,12 @@ bool records_trim(struct records *r, struct records_stored stored)
     evict(r, bytes_max, TRIM_ROWS_MAX);
     return r->clean_bytes <= bytes_max;
 }
+
+void records_resize(struct records *r, size_t clean_bytes_max)
+{
+    if (clean_bytes_max != r->clean_bytes_max) {
+        r->clean_bytes_max = clean_bytes_max;
+        free(r->missed); /* its size follows the limit */
+        r->missed = NULL;
+    }
+}

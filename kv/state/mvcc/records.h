@@ -93,4 +93,7 @@ struct records_stored {
  * store holds mostly compacted rows, so it shrinks too. Returns whether the rest fits. */
 bool records_trim(struct records *r, struct records_stored stored);
 
+/* Changes the limit, up to that of records_init. Then records_trim may have work to do. */
+void records_resize(struct records *r, size_t clean_bytes_max);
+
 #endif
