@@ -111,6 +111,7 @@ help:
 	@echo 'make test T=NAME        build and run only the tests whose path contains NAME'
 	@echo 'make test-new-libraries run the network and API unit tests with the newest nghttp2 and libuv'
 	@echo 'make release-check      run what CI leaves out: all mutants, sanitizers, all long tests, portability, fuzzers, SEEDS=1000 fresh seeds and random searches; resumes on the same code'
+	@echo 'make memory-mix         load and disturb three nodes with 128 MiB for some minutes; FRESH_SEED=N repeats a run'
 	@echo 'make test-unit          run the C tests in tests/unit, tests/contract and tests/paper'
 	@echo 'make test-clients       test with etcdctl, client libraries and Kubernetes; lists missing tools'
 	@echo 'make test-pages         test the browser pages at 1400 and 390 pixels; installs Chromium'

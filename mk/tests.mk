@@ -88,7 +88,7 @@ release-check: export ALLOWED_SKIPS := tests/allowed-skips
 release-check: export SETTINGS = $(filter-out -j% --jobserver%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
 release-check:
 	@scripts/install-deps fish strace valgrind zsh
-	@+scripts/release-check fresh-seeds fresh-search fuzz mutants check-doc-figures asan-test tsan-test test-long portability test-changelog
+	@+scripts/release-check fresh-seeds fresh-search memory-mix fuzz mutants check-doc-figures asan-test tsan-test test-long portability test-changelog
 
 # The tests that read the changelog. It is the only part of release-check that an edit to that file repeats.
 test-changelog:
@@ -104,6 +104,10 @@ fresh-search:
 	for engine in paxos multipaxos raft; do \
 	  $(BIN)/synod-sim explore --random --engine $$engine --seconds 60 --seed $(FRESH_SEED) || exit; \
 	done
+
+.PHONY: memory-mix
+memory-mix:
+	@+MIX_SEED=$(FRESH_SEED) MIX_ROUNDS=21 $(MAKE) --no-print-directory test T=test_memory_mix.py
 
 test-unit:
 	@scripts/install-deps --only cmocka,bash,timeout,xargs,flock

@@ -42,4 +42,14 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # Only a cgroup without processes can limit its children, so those of the container move aside first.
+      - name: Prepare a cgroup for the tests with memory limits
+        run: |
+          cd /sys/fs/cgroup
+          mkdir init synod-tests
+          pids=$(cat cgroup.procs)
+          for pid in $pids; do echo "$pid" >init/cgroup.procs 2>/dev/null || [ ! -e "/proc/$pid" ]; done
+          echo +memory >cgroup.subtree_control
+          echo +memory >synod-tests/cgroup.subtree_control
+          echo "SYNOD_TEST_CGROUP=$PWD/synod-tests" >>"$GITHUB_ENV"
       - run: .ci/run ${{ matrix.stage }}

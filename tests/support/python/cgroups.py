@@ -5,8 +5,9 @@
         ...
         assert c.oom_kills() == 0
 
-Each node gets a new child of the test's own cgroup, so the limits of the test still apply. That needs write access, and
-with cgroup v2 a cgroup that passes the memory controller on. Otherwise the test is skipped.
+Each node gets a new child of the test's own cgroup, so the limits of the test still apply. If that fails, the test is
+skipped. Cgroup v2 passes the memory controller on only from a group without processes, so name such a group in
+SYNOD_TEST_CGROUP (docs/internals/testing.md). Then a failure is an error.
 """
 
 import contextlib
@@ -32,15 +33,20 @@ class MemoryGroup:
         own = Path("/proc/self/cgroup").read_text()
         self.v1 = re.search(r"^\d+:memory:(.*)", own, re.M)
         parent = "/memory" + self.v1[1] if self.v1 else "".join(re.findall("^0::(.*)", own, re.M))
+        prepared = os.environ.get("SYNOD_TEST_CGROUP")
         self.path = None
         try:
-            self.path = Path(tempfile.mkdtemp(prefix="synod-test-", dir="/sys/fs/cgroup" + parent))
+            self.path = Path(tempfile.mkdtemp(prefix="synod-test-", dir=prepared or "/sys/fs/cgroup" + parent))
             self.set("limit_in_bytes" if self.v1 else "max", limit)
         except OSError as error:
             self.close()
+            if prepared:
+                raise AssertionError(f"SYNOD_TEST_CGROUP cannot limit the memory of its children: {error}") from None
             raise Skip(f"this machine offers no memory cgroup: {error.strerror}") from None
         with contextlib.suppress(FileNotFoundError):  # the kernel may lack swap
             self.set("swappiness" if self.v1 else "swap.max", 0)
+        if self.v1:
+            self.set("kmem.tcp.limit_in_bytes", 1 << 50)  # Only a limit makes version 1 count sockets.
 
     def set(self, name, value):
         with (self.path / f"memory.{name}").open("r+") as file:
@@ -49,6 +55,13 @@ class MemoryGroup:
     def command(self, words):
         """Returns a command line that runs `words` in this group."""
         return ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', str(self.path), *words]
+
+    def held(self):
+        """Returns the bytes of the heap and the sockets. Only version 2 kills for the latter."""
+        sizes = re.findall(r"^(?:rss|anon|sock) (\d+)", (self.path / "memory.stat").read_text(), re.M)
+        if self.v1:
+            sizes.append((self.path / "memory.kmem.tcp.usage_in_bytes").read_text())
+        return sum(map(int, sizes))
 
     def oom_kills(self):
         events = (self.path / ("memory.oom_control" if self.v1 else "memory.events")).read_text()
@@ -68,7 +81,7 @@ class LimitedCluster(Cluster):
         try:
             for number, size in (limit if isinstance(limit, dict) else dict.fromkeys(self.ids, limit)).items():
                 self.confine(self[number], MemoryGroup(size))
-        except Skip:
+        except (Skip, AssertionError):
             self.close()
             raise
 
