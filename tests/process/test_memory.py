@@ -33,12 +33,6 @@ def test_large_puts_stay_within_the_limit():
         c[1].says("memory is limited to 96 MiB")
 
 
-def test_large_puts_wait_at_a_node_with_the_smallest_buffers():
-    with one_node(memory_bytes="32MiB") as c:
-        c.start()
-        fill(c, "--total 60 --key-space 5 --value-size 1000000 --clients 8")
-
-
 def test_little_waits_in_the_socket_of_a_client_that_does_not_read():
     with one_node(memory_bytes="128MiB") as c, contextlib.closing(http.client.HTTPConnection(c[1].endpoint)) as client:
         c.start()

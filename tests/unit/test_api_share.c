@@ -5,6 +5,7 @@
 
 #include "kv/api/api_internal.h"
 #include "kv/client/client.h"
+#include "kv/replica/replica_defaults.h"
 #include "lab/support/api_make.h"
 #include "proto/lock.pb-c.h"
 #include "proto/rpc.pb-c.h"
@@ -145,6 +146,25 @@ TEST(test_api_share_a_delete_overtakes_the_waiting_puts_of_its_own_client)
     assert_int_equal(front.api->share.accounts.root.held[FAIR_WAITING], 1);
     assert_int_equal(puts_applied(), CALLS_MAX + 1); /* the delete has found nothing */
     assert_int_equal(del->status, GRPC_OK);
+}
+
+TEST(test_api_share_large_puts_wait_in_a_queue_that_little_memory_has_shortened)
+{
+    static const char value[1000000];
+    node.options.memory.limit = 1;
+    for (enum memory_size i = 0; i < MEMORY_SIZES; i++) {
+        node.options.memory.sizes[i].usual = DEFAULT_CLIENTS_BYTES;
+    }
+    replica_reload(node.replica, &node.options);
+    front_settle();
+    assert_true(front.api->share.queue.waiting_bytes_max < 3 * sizeof value);
+    for (uint32_t i = 0; i < 4; i++) {
+        (void) front_unary(CLIENT_PUT, API_PUT("a", bytes_of(value, sizeof value)));
+    }
+    for (uint32_t i = 0; i < 4; i++) {
+        front_pass(GATE_TURN_US);
+    }
+    assert_int_equal(puts_applied(), CALLS_MAX + 4);
 }
 
 TEST(test_api_share_a_connection_that_fills_the_queue_is_not_read_unless_it_renews_leases)
