@@ -48,6 +48,7 @@ struct output {
     uint64_t took_us[2]; /* how long the disk took for that, and the time before */
     struct disk_report disks;
     uint64_t abstain_until_us;
+    uint64_t window_max;    /* see consensus_limit_window */
     struct hard_state hard; /* newest that the engine set */
     bool hard_fresh;        /* it differs from what the last write holds */
     bool hard_due;          /* and in more than the commit hint */
