@@ -1,5 +1,5 @@
 /*
- * host.c - the duties of docs/learn/engines.md, "The contract", with a disk that the thread waits
+ * host.c - the duties of docs/learn/library.md for a host, with a disk that the thread waits
  * for.
  */
 #include "consensus/host.h"

@@ -3,7 +3,7 @@
  *
  * A scenario comes from a seed (swarm.h) or from a file, a fault script, and is the unit that is
  * run, compared, shrunk and kept. Both back ends carry it out: the simulator (sim.h) and real
- * processes (lab/real/real.h). docs/learn/fault-scripts.md has the grammar of the text:
+ * processes (lab/real/real.h). docs/reference/fault-language.md has the grammar of the text:
  *
  *     scenario 2
  *     engine raft

@@ -10,6 +10,8 @@ import signal
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from console import blocks
 from synod_cluster import ROOT, wait_for
 from synod_sim import GREEN, INTERRUPTED, RED, SIM, USAGE, expect, path, sim, work, write
@@ -424,6 +426,30 @@ def test_first_pictures_begin_with_an_election():
         if engine == "raft":
             quoted = blocks("docs/learn/simulator.md", "")
             assert set(next(b for b in quoted if "seconds  1" in b).splitlines()) < set(text.splitlines())
+
+
+@pytest.mark.parametrize("page", ["fault-scripts", "simulator", "engines", "from-paxos-to-raft"])
+def test_the_manual_quotes_what_its_commands_print(page):
+    """Numbers may differ, because most changes to a node give a seed another run."""
+
+    def wording(text):
+        return {" ".join(re.sub(r"\d[\d.,]*( ?[mu]?s\b)?", "N", line).split()) for line in text.splitlines()}
+
+    write("first.fault", blocks("docs/learn/fault-scripts.md", "")[0])
+    examples = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", "$\n".join(blocks(f"docs/learn/{page}.md", "")), re.M)
+    assert examples
+    for command, shown in examples:
+        line = command.replace("build/synod-sim", SIM).replace("docs/", f"{ROOT}/docs/")
+        result = subprocess.run(line, shell=True, check=False, capture_output=True, text=True, timeout=800, cwd=work)
+        expect(result, RED if shown.startswith("RED") else GREEN)
+        assert wording(shown) - {"..."} <= wording(result.stdout), result.stdout
+
+
+def test_the_scripts_of_the_manual_are_green():
+    scripts = [b for b in blocks("docs/learn/fault-scripts.md", "") if b.startswith("scenario")]
+    assert scripts
+    for script in scripts:
+        expect(sim("run", "--quiet", write("manual.fault", script)), GREEN)
 
 
 def test_a_red_run_names_the_command_of_its_film():
