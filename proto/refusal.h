@@ -39,6 +39,9 @@ static inline bool refusal_begins(const char *text, const char *beginning)
 #define REFUSAL_MEMORY "memory is full"
 #define REFUSAL_LARGE_DELETE REFUSAL_OWN "a node lacks the memory to change this many keys at once"
 
+/* How an error ends if only the response was lost. */
+#define REFUSAL_APPLIED "; the writes of the request have been applied"
+
 /* How Status begins to name damage in the log. */
 #define REFUSAL_LOG_DAMAGED "the log is damaged: "
 

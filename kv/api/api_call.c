@@ -192,8 +192,7 @@ int api_refuse(struct api_call *call, int status, const char *format, ...)
 void api_drop_response(struct api_call *call, int status, const char *text)
 {
     char whole[512];
-    (void) snprintf(whole, sizeof whole, "%s%s", text,
-                    call->wrote ? "; the writes of the request have been applied" : "");
+    (void) snprintf(whole, sizeof whole, "%s%s", text, call->wrote ? REFUSAL_APPLIED : "");
     api_finish(call, call->wrote && call->session == 0 ? GRPC_FAILED_PRECONDITION : status, whole);
 }
 

@@ -202,6 +202,9 @@ static void describe(struct cli *cli, const struct client_result *result,
                               grpc_status_name(result->status), where(cli, result)));
         break;
     }
+    if (strstr(result->text, REFUSAL_APPLIED) != NULL) {
+        return;
+    }
     if (result->unknown) {
         /* The text may say that nothing was done, which is true of the last try alone. */
         const char *why = result->attempts > 1 ? "an earlier attempt may have succeeded, so " : "";

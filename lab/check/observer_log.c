@@ -302,7 +302,8 @@ static struct difference compare(const struct observer *o, const struct obs_imag
         bool less =
             f->epoch < e->epoch || (f->epoch == e->epoch && e->vote != 0 && e->vote != f->vote);
         const char *lost = is_raft(o) ? "R1" : is_multi(o) ? "P4" : "P7";
-        return (struct difference){less ? lost : "D8", at(0, f->epoch), at(0, e->epoch)};
+        return (struct difference){less ? lost : "D8", at(f->commit, f->epoch),
+                                   at(e->commit, e->epoch)};
     }
     uint64_t end = u64_max(expected->size, found->size);
     for (uint64_t i = found->trimmed + 1; i < end; i++) {
@@ -335,5 +336,5 @@ void observer_compare(struct observer *o, struct obs_node *n, const struct obs_i
         differs = compare(o, &n->synced, found).property;
     }
     (void) RULE(o, differs == NULL, first.property, n, first.found,
-                "recovered this; it had made durable", first.expected);
+                "found that on its disk after a restart, but had synced", first.expected);
 }

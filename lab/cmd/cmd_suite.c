@@ -92,11 +92,11 @@ static enum verdict run_trials(struct suite *s, struct buf *error)
     return VERDICT_GREEN;
 }
 
+/* The first pass over the scripts reports those that are skipped, and the second runs the rest. */
 static void run_script(struct suite *s, const struct compare_script *script,
-                       const struct engine_ops *engine)
+                       const struct engine_ops *engine, bool first_pass)
 {
     const struct engine_ops *only = script->scenario.engine;
-    enum verdict verdict = VERDICT_SKIPPED;
     struct buf error;
     buf_init(&error, ERROR_MAX);
     s->real.evidence.script = script->name;
@@ -106,15 +106,17 @@ static void run_script(struct suite *s, const struct compare_script *script,
     if (engine == &etcd_engine) {
         etcd_drop_expectations(&s->scenario);
     }
-    (void) printf("  %-23s ", script->name);
-    if (only != NULL && only != engine) {
-        (void) printf("skipped: the script is for %s\n", engine_name(only));
-    } else if (real_supports(&s->scenario, &s->real, &error) != OK) {
-        (void) printf("skipped: %.*s\n", (int) error.size, (const char *) error.data);
-    } else {
-        verdict = run_trials(s, &error);
+    const int err = only != NULL && only != engine
+                        ? cmd_wrong(&error, "the script is for %s", engine_name(only))
+                        : real_supports(&s->scenario, &s->real, &error);
+    if (err != OK && first_pass) {
+        (void) printf("  %-23s skipped: %.*s\n", script->name, (int) error.size,
+                      (const char *) error.data);
+        s->verdicts[VERDICT_SKIPPED]++;
+    } else if (err == OK && !first_pass) {
+        (void) printf("  %-23s ", script->name);
+        s->verdicts[run_trials(s, &error)]++;
     }
-    s->verdicts[verdict]++;
     buf_release(&error);
 }
 
@@ -152,8 +154,8 @@ static int run(const struct cmd_args *args, struct buf *error)
         bool etcd = engines[e] == &etcd_engine;
         (void) printf("%s %s\n", etcd ? "etcd" : "Synod with",
                       etcd ? version : engine_name(engines[e]));
-        for (uint32_t i = 0; i < count; i++) {
-            run_script(&s, &scripts[i], engines[e]);
+        for (uint32_t i = 0; i < 2 * count; i++) {
+            run_script(&s, &scripts[i % count], engines[e], i < count);
         }
     }
     library_release(scripts, count);

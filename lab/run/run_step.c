@@ -256,7 +256,7 @@ static bool take_step(struct run *r, const struct roles *roles, const struct sce
     if (!roles_resolve(roles, named, r->scenario->nodes, &step)) {
         return false;
     }
-    bool harms = scenario_step_harms(step.kind) && !ends_fault(&step);
+    bool harms = step.kind == STEP_DEFRAG || (scenario_step_harms(step.kind) && !ends_fault(&step));
     if (harms) {
         remember_fault(r, &step); /* A check may fail while the step is carried out. */
     }

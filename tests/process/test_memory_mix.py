@@ -1,3 +1,4 @@
+# run-tests: long
 """Three nodes with 128 MiB and a nearly full state survive everything at once.
 
 `make memory-mix` runs many rounds with a fresh seed. The seed decides the loads and the faults, but not their timing.
@@ -127,7 +128,6 @@ class Mix:
         print(f"peak {self.peak // MIB} MiB, revision {self.revision()}, {self.received // MIB} MiB read so far")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("store", ["segments", "leveldb"])
 def test_no_node_is_killed_and_puts_work_at_the_end(store):
     sections = {"storage": {"log": store}, "timing": {"request_timeout_ms": "5m"}}

@@ -101,5 +101,6 @@ def test_done_but_the_answer_is_too_large():
         c.start()
         c.put("large", "x" * 2000)
         result = c.cli("txn", stdin="\nput a 1\nget large\n\n\n")
-        assert result.returncode == TIMED_OUT and b"outcome is unknown" in result.stderr, result
+        assert result.returncode == TIMED_OUT and b"have been applied" in result.stderr, result
+        assert b"unknown" not in result.stderr, result
         assert c.get("a") == "1"

@@ -114,6 +114,7 @@ def test_suite_runs_each_shipped_script_and_announces_a_skip(tmp_path):
     names = re.findall(r"(?m)^  (\S+) +(?:VOID.* does not start|skipped: power-loss faults need)", result.stdout)
     assert set(names) == {"watch-after-compaction", *(file.stem for file in Path(ROOT, "lab/faults/suite").iterdir())}
     expect(sim("suite", "-e", "raft", "clocks"), UNDECIDED, "clocks +skipped: .*machine's clock")
+    expect(sim("suite", "--etcd", program, "--trials", 1, "impatient", "clocks"), UNDECIDED, "skipped.*\n +impatient")
 
 
 @pytest.mark.parametrize(

@@ -232,7 +232,7 @@ static void review_memory(struct review *r)
         findings_add(&r->findings, FINDING_WARNING, r->config->file,
                      "caches and buffers may take %" PRIu64 " MiB, but a full store leaves only "
                      "%" PRIu64 " of the node's %" PRIu64 " MiB, so it may run out of memory "
-                     "before the alarm; give it more, or lower the sizes that are set",
+                     "before the alarm; give it more, or lower any sizes that you have set",
                      ((total - state - 1) >> 20) + 1, (limit - state) >> 20, limit >> 20);
     }
 }
