@@ -99,7 +99,7 @@ struct node_data {
     struct logstore *log;
     struct store *state;
     struct state *machine; /* restored from state */
-    struct logstore_recovery recovery;
+    struct logstore_recovery recovery; /* by logstore_resume, so it may lack unapplied entries */
     struct node_key key;
     uint32_t id; /* of this node in its cluster */
     uint64_t incarnation;
