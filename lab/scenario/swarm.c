@@ -163,6 +163,12 @@ static void draw_limits(struct swarm *w)
         o[OPTION_ANSWER_STEP] = swarm_magnitude(w, 1, 16);
     }
     o[OPTION_MIXED_LIMITS] = swarm_chance(w, 25);
+    if (swarm_chance(w, 8) && safety) { /* a follower with a slow disk soon has a full window */
+        o[OPTION_LOG_SLOTS] = 64;
+        o[OPTION_INFLIGHT] = 256;
+        o[OPTION_BATCH_COMMANDS] = 1;
+        o[OPTION_CACHE_BYTES] = 1;
+    }
 }
 
 static void draw_workload(struct swarm *w)
