@@ -55,7 +55,7 @@ compare:
 	  $(if $(filter-out 0,$(call typed,CLASSIC)),--classic) \
 	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real) $(if $(STORE),--store '$(STORE)')
 
-# CI checks only the README's table, and release-check all that are simulated.
+# test-long checks only the README's table, and release-check all that are simulated.
 check-doc-figures:
 	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim
 	@SYNOD_SIM=$(BIN)/synod-sim scripts/doc-figures --check
