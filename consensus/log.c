@@ -196,8 +196,8 @@ struct log_pos log_last_pos(const struct log *l)
     return pos;
 }
 
-/* Can the lowest slot of the window leave memory? Only what is durable and applied is never needed
- * by an engine again, except to feed others, for whom the store has it. */
+/* Can the lowest slot of the window leave memory, even if the caller reads nothing back to apply
+ * it? Others are fed from the store. */
 static bool can_evict(const struct log *l)
 {
     uint64_t lowest = l->before.index + 1;
