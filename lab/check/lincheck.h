@@ -47,6 +47,10 @@ struct lincheck_report {
 enum lincheck_verdict lincheck_run(const struct history *h, const struct lincheck_options *options,
                                    struct lincheck_report *ret_report);
 
+/* This is the explanation that names no cause. */
+#define LINCHECK_NO_ORDER                                                                          \
+    "The history is not linearizable: no order of the calls on one key explains their answers"
+
 /* Explains the verdict WRONG for the history of a run, whose operations are in the order of their
  * calls. */
 struct violation lincheck_violation(const struct history *h, const struct lincheck_report *report);

@@ -179,7 +179,7 @@ static const char *diagnosis(const struct history_op *wrong, const struct suspec
                                                 : wrong->kind == HIST_GET && !wrong->ok)) {
         return WRONG "an older state came back, so the answer was stale or a write was lost";
     }
-    return WRONG "no order of the calls on one key explains their answers";
+    return LINCHECK_NO_ORDER;
 }
 
 struct violation lincheck_violation(const struct history *h, const struct lincheck_report *report)

@@ -92,6 +92,10 @@ static void check_history(struct run *r)
     enum lincheck_verdict verdict = lincheck_run(r->history, &options, &report);
     if (verdict == LINCHECK_WRONG) {
         const struct violation v = lincheck_violation(r->history, &report);
+        /* The first violation counts, and the ledger's revisions may reveal the cause. */
+        if (strcmp(v.what, LINCHECK_NO_ORDER) == 0 && r->ledger->checker != NULL) {
+            (void) ledger_audit(r->ledger->checker);
+        }
         run_violate(r, &v);
     } else if (verdict == LINCHECK_INVALID) {
         run_fail(r, "", "the history is malformed: %s", report.text);

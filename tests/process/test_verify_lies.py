@@ -77,6 +77,21 @@ class AppliedRefusal(Liar):
             raise RefusalError(PERMISSION_DENIED)
 
 
+class RefusalThatFailsACompare(Liar):
+    """Applies a refused put just before a comparison of its key, which shows only that the key has changed."""
+
+    def __init__(self, port: int) -> None:
+        self.refused: dict[bytes, Message] = {}
+        super().__init__(port)
+
+    def lie(self, method: str, request: Message) -> Message | None:
+        if method == "KV/Put":
+            self.refused[get(request, KEY)] = request
+            raise RefusalError(PERMISSION_DENIED)
+        put = self.refused.pop(get(request, COMPARE, 3), None) if method == "KV/Txn" else None
+        return put and self.forward("KV/Put", put) and self.forward(method, request)
+
+
 class StaleFailedCompare(Liar):
     def call(self, method: str, request: Message) -> Message:
         answer = self.forward(method, request)
@@ -212,6 +227,7 @@ def verify(c: Cluster, *proxies: Proxy) -> Iterator[Verifier]:
         (DoubledPut, "applied twice"),
         (HalfTransaction, MISSING + "t"),
         (AppliedRefusal, "refused write took effect"),
+        (RefusalThatFailsACompare, "refused write took effect"),
         (StaleFailedCompare, MISSING),
         (WrongVersion, "another version"),
         (SplitLease, "of the same lease"),
@@ -233,6 +249,7 @@ def test_lie_is_red(cluster: Cluster, liar: type[Liar], text: str) -> None:
     with verify(cluster, proxy) as v:
         if liar in (
             AppliedRefusal,
+            RefusalThatFailsACompare,
             SplitLease,
             IgnoredDelete,
         ):  # These show at the end, while the others stop the load.
