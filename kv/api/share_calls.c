@@ -154,7 +154,7 @@ static int hand_over(struct api_call *call)
 {
     struct api *a = call->api;
     const enum fair_lane lane = call->share.ticket.item.lane;
-    /* Deletes leave half of the reserve to operators. Further ones take turns with the puts. */
+    /* Deletes leave half of the reserve to operators. Further ones take the next free place. */
     const bool reserve = (lane == FAIR_CONTROL && a->share.reserved < RESERVED_MAX) ||
                          (lane == FAIR_DELETE && a->share.reserved < RESERVED_MAX / 2);
     const bool yields = lane == FAIR_WRITE || (lane == FAIR_DELETE && !reserve);

@@ -148,6 +148,23 @@ TEST(test_api_share_a_delete_overtakes_the_waiting_puts_of_its_own_client)
     assert_int_equal(del->status, GRPC_OK);
 }
 
+TEST(test_api_share_deletes_beyond_the_reserve_also_overtake_the_waiting_puts)
+{
+    enum { COUNT = 30 };
+    const struct front_call *last = NULL;
+    front.api->share.queue.waiting_max = 8 * COUNT;
+    for (uint32_t i = 1; i <= COUNT; i++) {
+        (void) put(i == COUNT ? "a" : "flood");
+    }
+    for (uint32_t i = 0; i < COUNT; i++) {
+        last = front_unary("/etcdserverpb.KV/DeleteRange", API_DELETE("a"));
+    }
+    front_settle();
+    assert_true(front.api->share.accounts.root.held[FAIR_WAITING] > COUNT);
+    assert_int_equal(puts_applied(), CALLS_MAX + COUNT); /* no delete has found the key */
+    assert_int_equal(last->status, GRPC_OK);
+}
+
 TEST(test_api_share_large_puts_wait_in_a_queue_that_little_memory_has_shortened)
 {
     static const char value[1000000];
