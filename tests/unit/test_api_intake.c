@@ -365,6 +365,28 @@ TEST(test_api_intake_requests_that_stop_halfway_keep_nobody_waiting_for_long)
     assert_int_equal(large->answered, 1);
 }
 
+TEST(test_api_intake_only_large_requests_in_an_overdrawn_queue_stop_the_turns)
+{
+    enum { SMALL = 10 };
+    static const char value[15 * KIB];
+    node.options.calls_max = 1;
+    front_start();
+    front.stalled = true;
+    front.api->share.queue.waiting_bytes_max = sizeof value;
+    front.api->share.queue.overdraft = (size_t) 4 * MIB;
+    for (int i = 0; i < 1 + SMALL; i++) {
+        (void) front_unary(CLIENT_PUT, API_PUT("a", bytes_of(value, sizeof value)));
+        front_settle();
+    }
+    send_calls(caller_new(1), 1, MIB);
+    send_calls(caller_new(2), 1, MIB);
+    for (int waits = 0; waits < 4; waits++) {
+        run_turns(100);
+        node.now_us += GATE_TURN_US;
+    }
+    assert_int_equal(front.api->share.accounts.root.held[FAIR_WAITING], SMALL + 1);
+}
+
 /* The stream has used more than the whole of its new window, which was not worth an update yet. */
 TEST(test_api_intake_a_stream_goes_on_when_its_window_shrinks)
 {
