@@ -22,7 +22,11 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us);
 bool watch_hub_borrows_memory(const struct watch_hub *hub);
 /* Under pressure, a run cancels the watchers whose events of one revision exceed bytes_max. */
 void watch_hub_set_pressure(struct watch_hub *hub, enum pressure pressure);
-/* Changes watch_options.bytes_max. */
+
+enum { WATCH_BYTES_FLOOR = 4 << 20 };
+
+/* Changes watch_options.bytes_max. Without pressure, watch_hub_overdrawn follows a lowered limit
+ * only down to WATCH_BYTES_FLOOR, so that a few large events end no stream. */
 void watch_hub_set_bytes_max(struct watch_hub *hub, size_t bytes);
 
 /* When it has to run again, even if the state stays the same; UINT64_MAX: never. */

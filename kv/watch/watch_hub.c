@@ -23,6 +23,7 @@ struct watch_hub *watch_hub_new(const struct watch_options *options)
 {
     struct watch_hub *hub = xcalloc(1, sizeof *hub);
     hub->options = *options;
+    hub->bytes_floor = u64_min(options->bytes_max, WATCH_BYTES_FLOOR);
     rng_init(&hub->rng, process_secret + 1);
     list_init(&hub->streams);
     list_init(&hub->ready);

@@ -186,6 +186,7 @@ enum { READER_NEWEST, READER_SECOND, READER_OLDEST, READERS };
 
 struct watch_hub {
     struct watch_options options;
+    size_t bytes_floor; /* see watch_hub_set_bytes_max */
     struct rng rng;
     uint64_t now_us;
     uint64_t turn;           /* counts the calls of watch_hub_run */

@@ -456,8 +456,12 @@ void *watch_hub_overdrawn(const struct watch_hub *hub)
         hub->bytes > hub->options.bytes_max + OVERDRAFT * hub->options.fragment_bytes) {
         return oldest->owner;
     }
-    const size_t overdraft = hub->pressure == PRESSURE_NONE ? OVERDRAFT : 1;
-    return (hub->bytes - oldest->bytes) / overdraft > hub->options.bytes_max ? oldest->owner : NULL;
+    const size_t others = hub->bytes - oldest->bytes;
+    const size_t max = hub->options.bytes_max;
+    if (hub->pressure == PRESSURE_NONE) {
+        return others / OVERDRAFT > u64_max(max, hub->bytes_floor) ? oldest->owner : NULL;
+    }
+    return others > max ? oldest->owner : NULL;
 }
 
 /* ---- streams ---- */

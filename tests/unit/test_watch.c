@@ -627,6 +627,22 @@ TEST(test_watch_large_revision_comes_whole_while_there_is_memory)
     assert_false(watch_hub_borrows_memory(hub));
 }
 
+TEST(test_watch_shrunken_pool_ends_no_stream_while_there_is_memory)
+{
+    watch_hub_set_bytes_max(hub, 100);
+    WATCH("a");
+    assert_ok(watch_create(other, REQUEST("b")));
+    run();
+    (void) taken(stream);
+    (void) taken(other);
+    (void) put("a", filler(1000));
+    (void) put("b", filler(1000));
+    run();
+    assert_null(watch_hub_overdrawn(hub));
+    watch_hub_set_pressure(hub, PRESSURE_HIGH);
+    assert_non_null(watch_hub_overdrawn(hub));
+}
+
 TEST(test_watch_pressure_cancels_only_the_watcher_that_needs_the_memory)
 {
     delete_large_values(PRESSURE_HIGH);
