@@ -2,9 +2,10 @@
 
 import os
 import re
+import subprocess
 
 from commands import wait_refusal
-from load import Load, check
+from load import BENCH, Load, check
 from shim import Shim, start_with_shims
 from synod_cluster import LOCAL, REFUSED, Cluster, synod, wait_for
 
@@ -80,6 +81,18 @@ def test_paxos_node_with_a_hanging_log_sends_clients_away():
         hang(c, shims[1], "log", through=2)
         sends_clients_away(c, 1)
         recovers(c, shims[1])
+
+
+def test_small_node_that_a_hanging_state_keeps_from_applying_sends_clients_away():
+    with Cluster(sections={**IMPATIENT, "limits": {"memory_bytes": "48MiB"}}) as c:
+        shims = start_with_shims(c)
+        slow = c.wait_leader() % 3 + 1
+        hang(c, shims[slow], "state", through=slow % 3 + 1)
+        # Such tiny rows fill the memory long before their bytes reach limits.state_unwritten_bytes_max.
+        flags = "--total 60000 --value-size 1 --key-size 4 --key-space 100 --timeout 5m"
+        subprocess.run([BENCH, "put", "--endpoints", c[slow % 3 + 1].endpoint, *flags.split()], check=False)
+        sends_clients_away(c, slow)
+        recovers(c, shims[slow])
 
 
 # ---- Syncs that fail

@@ -52,7 +52,8 @@ static void watch_waits(struct disk_monitor *d)
     d->lag_us = u64_max(verdict.write_lag_us, state_lag_us);
 
     /* A flush holds up no call until memory is full. */
-    bool refusing = ctx->degraded && (log || read_us > stuck_us || context_overloaded(ctx));
+    bool full = context_overloaded(ctx) || memory_monitor_backlogged(d->applier->memory);
+    bool refusing = ctx->degraded && (log || read_us > stuck_us || full);
     if (refusing && !d->status.refusing) {
         call_table_refuse_all(d->calls, disk_monitor_refusal(d));
     }
