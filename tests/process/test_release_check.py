@@ -55,7 +55,8 @@ def test_a_part_during_which_the_code_changed_does_not_count(tree: Path) -> None
 
 
 @pytest.mark.parametrize(
-    ("path", "kept"), [("CHANGELOG.md", 3), ("docs/guide/tls.md", 2), ("tests/process/a.py", 1), ("kv/a.c", 0)]
+    ("path", "kept"),
+    [("CHANGELOG.md", 3), ("docs/guide/tls.md", 2), ("tests/process/a.py", 1), ("tests/mutants/a", 1), ("kv/a.c", 0)],
 )
 def test_a_change_repeats_only_the_parts_that_read_it(tree: Path, path: str, kept: int) -> None:
     parts = ["fresh-seeds", "mutants", "test-long", "test-changelog"]
