@@ -34,6 +34,14 @@ uint64_t footprint_of_unwritten(const struct state *s)
     return state_unwritten(s) + (r->end - r->durable) * UNWRITTEN_ROW_BYTES;
 }
 
+uint64_t footprint_of_backlog(const struct state *s)
+{
+    const struct mvcc *m = s->mvcc;
+    const uint64_t tombstones = m->tombstone_rows_pending + m->tombstone_rows_flushing;
+    const uint64_t rows = m->records.end - m->records.durable - tombstones;
+    return state_backlog(s) + rows * UNWRITTEN_ROW_BYTES;
+}
+
 uint64_t footprint_of_deleting_all(const struct state *s)
 {
     return s->mvcc->keys_bytes + index_live(s->mvcc->index) * TOMBSTONE_BYTES;

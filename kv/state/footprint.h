@@ -14,6 +14,9 @@ uint64_t footprint_of_state(const struct state *s);
 /* Returns what the changes take that are not on the disk yet. */
 uint64_t footprint_of_unwritten(const struct state *s);
 
+/* Returns the same without tombstones, for the reason that state_backlog gives. */
+uint64_t footprint_of_backlog(const struct state *s);
+
 /* Returns what the deletion of every key would add to footprint_of_unwritten. */
 uint64_t footprint_of_deleting_all(const struct state *s);
 

@@ -205,6 +205,42 @@ TEST(test_replica_memory_slow_log_holds_back_writes_and_the_entries_of_peers)
     assert_int_equal(node.engine.stepped_count, 1);
 }
 
+/* Renews a lease while the state's disk works on the write that was just offered. */
+static void expect_renewal_during_flush(void)
+{
+    const struct replica_keep_alive_args renewal = {.call = 999999, .deadline_us = UINT64_MAX};
+    node_turn();
+    node_choose_next();
+    while (node.flush == NULL) {
+        (void) node_store_write();
+        node_pass(node.options.flush_us);
+    }
+    assert_ok(replica_keep_alive(node.replica, &renewal));
+    node_turn();
+    assert_int_equal(node.engine.proposed_count, node.engine.chosen + 1);
+    node_choose_next();
+    assert_int_equal(node.replies[node.replies_count - 1].call, renewal.call);
+    assert_ok(node.replies[node.replies_count - 1].err);
+}
+
+TEST(test_replica_memory_renewal_does_not_wait_for_the_flush_of_a_large_put)
+{
+    start_planned(LIMIT);
+    assert_ok(offer(API_PUT("a", bytes_of(large, sizeof large)), 0));
+    expect_renewal_during_flush();
+}
+
+TEST(test_replica_memory_renewal_does_not_wait_for_the_flush_of_a_large_delete)
+{
+    start_planned(LIMIT);
+    for (large[0] = 'a'; large[0] < 'e'; large[0]++) {
+        write_now(API_PUT(bytes_of(large, sizeof large), ""));
+        gossip_round();
+    }
+    assert_ok(offer(DELETE("a", "z"), 0));
+    expect_renewal_during_flush();
+}
+
 TEST(test_replica_memory_gets_read_only_a_pool_of_rows_at_a_time)
 {
     start_planned(LIMIT);

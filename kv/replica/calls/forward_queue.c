@@ -124,7 +124,7 @@ bool forward_queue_propose(struct forward_queue *q, bool urgent)
     struct forward *f = list_entry(node, struct forward, node);
     if (!leading(ctx)) {
         reject(q, f->from, f->id);
-    } else if (context_overloaded(ctx) || (!urgent && context_log_full(ctx)) ||
+    } else if ((!urgent && (context_overloaded(ctx) || context_log_full(ctx))) ||
                !consensus_can_propose(ctx->consensus) ||
                consensus_propose(ctx->consensus, f->value) != OK) {
         return false;

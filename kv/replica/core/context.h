@@ -88,7 +88,7 @@ static inline uint64_t context_peer_timeout_us(const struct context *ctx)
     return ctx->options.gossip_us + ctx->options.consensus.election_us;
 }
 
-/* Whether so many rows of the state wait for the disk that nothing new may be proposed. */
+/* Whether so many rows wait for the state's disk that only urgent batches may be proposed. */
 static inline bool context_overloaded(const struct context *ctx)
 {
     return state_backlog(ctx->state) > ctx->options.unwritten_max;

@@ -114,9 +114,9 @@ bool memory_monitor_drops(const struct memory_monitor *m, const struct peer *fro
 bool memory_monitor_backlogged(const struct memory_monitor *m)
 {
     const uint64_t limit = m->ctx->options.memory_limit;
-    const uint64_t bytes = footprint_of_unwritten(m->ctx->state);
-    return bytes > m->ctx->pools.backlog ||
-           (limit != 0 && bytes > changes_max(m, limit) / BACKLOG_SHARE);
+    const struct state *state = m->ctx->state;
+    return footprint_of_backlog(state) > m->ctx->pools.backlog ||
+           (limit != 0 && footprint_of_unwritten(state) > changes_max(m, limit) / BACKLOG_SHARE);
 }
 
 /* A small state is not worth dropping. The other state may have lost large values but no keys, so

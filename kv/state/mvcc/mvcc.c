@@ -318,7 +318,8 @@ static void mvcc_rows(struct state *s, struct rows *rows, struct row_meta *meta)
     struct mvcc *m = s->mvcc;
     m->stored += m->records.flushed - m->records.durable; /* state_flush_begin has taken them */
     m->tombstones_flushing = m->tombstones_pending;
-    m->tombstones_pending = 0;
+    m->tombstone_rows_flushing = m->tombstone_rows_pending;
+    m->tombstones_pending = m->tombstone_rows_pending = 0;
     take_garbage(m, rows); /* behind the puts: it may have been written by this very flush */
     m->swept_flushed = swept_after(m, 0);
     m->compact_flushed = m->compact;
@@ -333,7 +334,7 @@ static void mvcc_rows(struct state *s, struct rows *rows, struct row_meta *meta)
 static void mvcc_written(struct state *s)
 {
     records_flush_done(&s->mvcc->records);
-    s->mvcc->tombstones_flushing = 0;
+    s->mvcc->tombstones_flushing = s->mvcc->tombstone_rows_flushing = 0;
     s->mvcc->swept_durable = s->mvcc->swept_flushed;
 }
 

@@ -122,6 +122,8 @@ struct mvcc {
     uint64_t keys_bytes; /* of the live keys, without values */
     size_t tombstones_pending; /* the bytes of tombstones in records.pending_bytes */
     size_t tombstones_flushing;
+    size_t tombstone_rows_pending; /* how many tombstones those are */
+    size_t tombstone_rows_flushing;
 
     /* While restoring. */
     struct revision restore_last;

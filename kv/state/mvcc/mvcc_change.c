@@ -113,6 +113,7 @@ struct index_old mvcc_delete_key(struct run *run, struct bytes own_key)
     bool was_live = index_delete(m->index, own_key, run->next, &old);
     ASSERT(was_live);
     m->keys_bytes -= own_key.size;
+    m->tombstone_rows_pending++;
     m->tombstones_pending += ROW_RECORD_KEY_SIZE + row_record_size(&record);
     lease_detach(run->state->leases, old.lease, own_key);
     add_event(run, &record);
