@@ -50,6 +50,9 @@ void run_node_wiped(struct run *r, uint32_t node)
     run_count(r, COUNT_WIPES);
     r->nodes[node].reasons |= REASON_WIPED;
     r->nodes[node].out = false;
+    if (r->phase > PHASE_FAULTS) {
+        run_restart_soon(r, node); /* No step of the script is left to start it. */
+    }
 }
 
 void run_reason_gone(struct run *r, uint32_t node, enum run_reason reason)
