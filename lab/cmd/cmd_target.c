@@ -328,8 +328,9 @@ int cmd_target_scenario(const struct cmd_target *target, struct scenario *ret_sc
     }
     if (err == OK && target->swarm.nodes != 0 && !scenario_resize(&s, target->swarm.nodes)) {
         err = cmd_wrong(error,
-                        "--nodes %u: %s depends on its %u nodes; with --scenario, edit the file",
-                        target->swarm.nodes, target->path, s.nodes);
+                        "--nodes %u: %s depends on its %u nodes; check what it does to them, and "
+                        "say `nodes %u` in the file",
+                        target->swarm.nodes, target->path, s.nodes, target->swarm.nodes);
     }
     if (err == OK) {
         s.engine = target->engine;

@@ -9,6 +9,7 @@
 #include "lab/cmd/cmd.h"
 #include "lab/cmd/report.h"
 #include "lab/run/measure.h"
+#include "lab/scenario/roles.h"
 #include "lab/sim/sim.h"
 
 enum { NAME_WIDTH = 46, VALUE_WIDTH = 13, WRAP_COLUMN = 58 };
@@ -96,6 +97,12 @@ static void print_downtime(const struct story *story, const struct run_result *r
                        ? "measured with probes, which may have slowed the clients"
                        : "measured with probes");
     const struct scenario *s = story->scenario;
+    if (!r->red && !story->measured->estimated && s->probes == SWITCH_UNSAID &&
+        scenario_available_us(s) != 0 &&
+        story->measured->values[MEASURE_DOWN] > (double) scenario_available_us(s)) {
+        (void) fprintf(out, "             it is the total of a second run; `expect available` "
+                            "limits each gap of the first\n");
+    }
     if (s->steps_count > 0 && s->steps[0].at_us < scenario_warm_up_us(s)) {
         report_time(scenario_warm_up_us(s), total);
         (void) fprintf(out, "             it leaves out the warm-up, which ends at %s\n", total);
@@ -106,6 +113,20 @@ static void print_downtime(const struct story *story, const struct run_result *r
                        "\n             try %s in the line `clients`\n",
                        story->scenario->sticky >= SWITCH_ON ? "a shorter `timeout`"
                                                             : "`sticky on`");
+    }
+}
+
+/* `partition leader` looks as if the other nodes stayed together, but it cuts every link. */
+static void print_partition_note(const struct scenario *s, FILE *out)
+{
+    for (uint32_t i = 0; i < s->steps_count; i++) {
+        const struct scenario_step *step = &s->steps[i];
+        if (step->kind == STEP_PARTITION && step->rest_group == 0 &&
+            partition_named(step) + 1 < s->nodes) {
+            (void) fprintf(out, "  note       a `partition` isolates each node that it leaves out;"
+                                "\n             add `| rest` to keep those nodes together\n");
+            return;
+        }
     }
 }
 
@@ -244,6 +265,9 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
     }
     print_leaders(story, r, out);
     print_downtime(story, r, out);
+    if (r->red && r->only_missed && story->target->path != NULL) {
+        print_partition_note(s, out);
+    }
     if (!run_is_violated(r)) {
         print_end(story, r, out);
     }

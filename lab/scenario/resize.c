@@ -3,6 +3,8 @@
  */
 #include "lab/scenario/resize.h"
 
+#include "lab/scenario/roles.h"
+
 enum { NODES_MIN = 3 }; /* A smaller cluster survives no fault. */
 
 static bool fits_any_size(uint32_t target)
@@ -11,11 +13,20 @@ static bool fits_any_size(uint32_t target)
            target == SCENARIO_NODE_ALL || target == SCENARIO_NODE_IT;
 }
 
+/* One node is a minority at any size, but two nodes are a majority of three and not of five. */
+static bool splits_off_one_role(const struct scenario_step *step)
+{
+    return step->rest_group != 0 && partition_named(step) == 1 &&
+           (step->role_group[role_index(SCENARIO_NODE_LEADER)] != 0 ||
+            step->role_group[role_index(SCENARIO_NODE_FOLLOWER)] != 0);
+}
+
 static bool steps_fit_any_size(const struct scenario *s)
 {
     for (uint32_t i = 0; i < s->steps_count; i++) {
         const struct scenario_step *step = &s->steps[i];
-        if (step->kind == STEP_PARTITION || !fits_any_size(step->a) || !fits_any_size(step->b)) {
+        if ((step->kind == STEP_PARTITION && !splits_off_one_role(step)) ||
+            !fits_any_size(step->a) || !fits_any_size(step->b)) {
             return false;
         }
     }

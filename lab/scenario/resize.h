@@ -7,7 +7,8 @@
 #include "lab/scenario/scenario.h"
 
 /* Sets the number of nodes. Returns false and changes nothing if the script would then mean
- * something else, because it names nodes by number, several followers, sites or spares. */
+ * something else, because it names nodes by number, several followers, sites or spares, or has
+ * a partition other than one role against the rest. */
 bool scenario_resize(struct scenario *s, uint32_t nodes);
 
 #endif

@@ -84,6 +84,18 @@ static bool resolve_target(const struct roles *roles, uint32_t *target)
     return *target != 0;
 }
 
+uint32_t partition_named(const struct scenario_step *step)
+{
+    uint32_t count = 0;
+    for (uint32_t node = 1; node <= SCENARIO_NODES_MAX; node++) {
+        count += step->group[node] != 0;
+    }
+    for (uint32_t i = 0; i < SCENARIO_ROLES; i++) {
+        count += step->role_group[i] != 0;
+    }
+    return count;
+}
+
 static bool resolve_groups(const struct roles *roles, uint32_t nodes, struct scenario_step *step)
 {
     for (uint32_t i = 0; i < SCENARIO_ROLES; i++) {

@@ -31,6 +31,9 @@ uint32_t role_by_name(struct bytes word);
 /* Reads a node's number or name, a role, `all` or `it`. Returns false for any other word. */
 bool target_by_name(struct bytes word, uint32_t *ret_node);
 
+/* Returns how many nodes a partition names, by number or by role. */
+uint32_t partition_named(const struct scenario_step *step);
+
 /* Assigns the roles. `voters` says by node which voters run. `last_leader` is the node that leads,
  * or led last. If `leads` is false, it is neither leader nor follower. If it is 0, nobody has a
  * role. */

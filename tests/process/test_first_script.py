@@ -46,3 +46,31 @@ def test_downtime_without_probes_is_called_an_estimate():
 def test_undecided_history_does_not_pass():
     file = write("crowd.fault", "scenario 2\nlength 1s\nclients 1024 keys 1 think 0..100ms\n")
     expect(sim("run", file, "-e", "raft"), USAGE, "^VOID .* checker gave up; use more keys")
+
+
+def test_partition_of_one_role_runs_on_five_nodes():
+    for role in ("leader", "follower"):
+        file = script(f"at 4s partition {role} | rest for 2s", "require faults", "expect available within 2s")
+        expect(sim("run", file, "-e", "raft", "--nodes", 5), GREEN, "^green .* 5 nodes of raft")
+
+
+def test_partition_that_depends_on_the_size_is_not_resized():
+    for groups in ("leader follower | rest", "leader | follower | rest", "1 | rest", "follower2 | rest", "leader"):
+        file = script(f"at 4s partition {groups} for 2s")
+        expect(sim("run", file, "-e", "raft", "--nodes", 5), USAGE, "^$", "3 nodes; .* `nodes 5` in the file")
+
+
+def test_missed_expectation_names_a_partition_that_isolates_unnamed_nodes():
+    file = script("at 4s partition leader for 3s", "expect available within 2s")
+    expect(sim("run", file, "-e", "raft"), RED, r"note +a `partition` isolates each node that it .*\n.*`\| rest`")
+    for groups in ("leader | follower | rest", "1 | 2"):
+        file = script(f"at 4s partition {groups} for 3s", "expect available within 2s")
+        assert "| rest`" not in expect(sim("run", file, "-e", "raft"), RED).stdout
+
+
+def test_green_run_explains_a_downtime_above_its_limit():
+    faults = [f"at {second}s isolate leader for 2s" for second in (2, 5, 8)]
+    explained = "it is the total of a second run"
+    for limit, wanted in (("1.5s", True), ("5s", False)):
+        told = expect(sim("run", script(*faults, f"expect available within {limit}"), "-e", "raft"), GREEN).stdout
+        assert (explained in told) == wanted, told

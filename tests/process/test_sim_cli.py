@@ -161,7 +161,7 @@ def test_a_scenario_that_does_not_parse():
     expect(sim("shrink", "--scenario", path("bad")), USAGE, "^$", "line 4")
     expect(sim("run", "--scenario", red_file(), "--engine", "paxos"), USAGE, "^$",
            "is for engine raft")
-    expect(sim("run", "--scenario", red_file(), "--nodes", "5"), USAGE, "^$", "with --scenario, edit the file")
+    expect(sim("run", "--scenario", red_file(), "--nodes", "5"), USAGE, "^$", "3 nodes; .* `nodes 5` in the file")
 
 
 # ---- Runs
