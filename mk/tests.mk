@@ -87,7 +87,7 @@ test-new-libraries: test-deps
 release-check: export ALLOWED_SKIPS := tests/allowed-skips
 release-check: export SETTINGS = $(filter-out -j% --jobserver%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
 release-check:
-	@scripts/install-deps fish strace valgrind zsh
+	@scripts/install-deps clang libclang-rt-dev fish strace valgrind zsh
 	@+scripts/release-check fresh-seeds fresh-search memory-mix fuzz mutants check-doc-figures asan-test tsan-test test-long portability test-changelog
 
 # The tests that read the changelog. It is the only part of release-check that an edit to that file repeats.
