@@ -448,6 +448,8 @@ void sim_node_start(struct sim *sim, struct node *n)
     if (err == OK) {
         n->id = data.id;
         n->rot.rebuilds = false;
+        /* A start completes the switch to a snapshot that a crash has interrupted. */
+        n->rot.stateless = n->rot.stateless && state_applied(data.machine) == 0;
         err = observe(sim, n, &data, &error);
     }
     if (err == OK) {
