@@ -80,3 +80,23 @@ def test_only_a_measured_stall_earns_a_rerun_and_the_summary_counts_it(lines):
 def test_a_skip_that_is_not_listed_fails_with_the_line_to_add(lines):
     advice = [line.partition("add this line to allowed: ")[2] for line in lines if line.startswith("not allowed")]
     assert advice == ["tests/process/test_it.py::test_skip[other] (no tool)"], lines
+
+
+def run_computation(top: Path, script: str, limit_s: int) -> subprocess.CompletedProcess[str]:
+    """Runs a shell script as the only test of a tree, in the queue of tests that only compute."""
+    subprocess.run(["cp", "--parents", "scripts/run-tests", top], cwd=ROOT, check=True)
+    (top / "scripts/check-it").write_text(f"#!/usr/bin/env bash\n{script}\n")
+    (top / "scripts/check-it").chmod(0o755)
+    env = os.environ | {"TEST_TIMEOUT": str(limit_s)}
+    return subprocess.run([top / "scripts/run-tests", "check-it"], env=env, capture_output=True, text=True, check=False)
+
+
+def test_the_limit_of_a_computation_counts_only_its_cpu_time(tmp_path: Path) -> None:
+    done = run_computation(tmp_path, 'sleep 5.5 && [ "$(ulimit -t)" = 5 ]', limit_s=5)
+    assert done.stdout.endswith("1 passed, 0 failed\n"), done
+
+
+@pytest.mark.parametrize("hang", ["while :; do :; done", "sleep 3600"])
+def test_a_computation_that_hangs_is_stopped(tmp_path: Path, hang: str) -> None:
+    done = run_computation(tmp_path, hang, limit_s=1)
+    assert done.returncode == 1 and "stopped after its limit" in done.stdout, done
