@@ -63,8 +63,8 @@ def test_partition_that_depends_on_the_size_is_not_resized():
 def test_missed_expectation_names_a_partition_that_isolates_unnamed_nodes():
     file = script("at 4s partition leader for 3s", "expect available within 2s")
     expect(sim("run", file, "-e", "raft"), RED, r"note +a `partition` isolates each node that it .*\n.*`\| rest`")
-    for groups in ("leader | follower | rest", "1 | 2"):
-        file = script(f"at 4s partition {groups} for 3s", "expect available within 2s")
+    for groups, limit in (("leader | follower | rest", "2s"), ("1 | 2", "2s"), ("leader | rest", "200ms")):
+        file = script(f"at 4s partition {groups} for 3s", f"expect available within {limit}")
         assert "| rest`" not in expect(sim("run", file, "-e", "raft"), RED).stdout
 
 
