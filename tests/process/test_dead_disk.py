@@ -16,6 +16,10 @@ IMPATIENT = {"timing": {**TIMING["timing"], "disk_stuck_ms": 600}}
 def hang(c, shim, disk, through):
     """Only a disk with work to do can hang."""
     node = shim.node
+    # A hanging log stops the state's files, too. If a flush were due, the node would name the state first.
+    c.put("work", "0", node=node.id)
+    applied = node.metric("etcd_server_proposals_applied_total")
+    wait_for(lambda: node.metric("synod_state_durable_index") >= applied, "the flush")
     shim.hang(disk)
     c.put("work", "1", node=through)
     wait_for(lambda: node.metric("synod_disk_hangs"), "the metric")
