@@ -288,7 +288,7 @@ TEST(test_swarm_does_not_ask_an_overloaded_node_for_liveness)
     swarm_scenario(raft(), 1798582396484, &ANY, &s);
     assert_int_equal(s.mode, SCENARIO_LIVENESS);
     assert_int_equal(s.clients + s.holders, 15);
-    assert_int_equal(s.options[OPTION_INFLIGHT], 5);
+    assert_int_equal(s.options[OPTION_INFLIGHT], 6);
     scenario_release(&s);
 }
 
@@ -299,6 +299,27 @@ TEST(test_swarm_leaves_room_for_forwarded_writes)
     assert_int_equal(SWARM_FORWARD_TIMEOUTS, FORWARD_TIMEOUTS);
     swarm_scenario(raft(), 1798702666542, &ANY, &s);
     assert_int_equal(s.mode, SCENARIO_LIVENESS);
-    assert_int_equal(s.options[OPTION_INFLIGHT], 4);
+    assert_int_equal(s.options[OPTION_INFLIGHT], 5);
     scenario_release(&s);
+}
+
+/* This seed's load fits into one slot only without its packet loss. */
+TEST(test_swarm_gives_one_slot_to_safety_seeds_alone)
+{
+    struct scenario s;
+    swarm_scenario(raft(), 1798772479085, &ANY, &s);
+    assert_int_equal(s.mode, SCENARIO_LIVENESS);
+    assert_int_equal(s.options[OPTION_INFLIGHT], 2);
+    scenario_release(&s);
+
+    int narrow = 0;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        swarm_scenario(raft(), seed, &ANY, &s);
+        if (s.options[OPTION_INFLIGHT] == 1) {
+            assert_int_not_equal(s.mode, SCENARIO_LIVENESS);
+            narrow++;
+        }
+        scenario_release(&s);
+    }
+    assert_true(narrow > 0);
 }
