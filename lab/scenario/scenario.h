@@ -59,59 +59,84 @@ struct scenario_span {
 };
 
 /*
- * What can happen in a run, one line each. X(name, form, note, end, traits):
+ * What can happen in a run, one line each. X(name, form, note, end, family, span, traits):
  *
  *   form    as a script has it. Operands are in capitals (scenario_field.h); NODE can be several:
  *           `crash 1 3` is two steps
  *   note    what the trace says when the step is carried out (TRACE_FAULT)
  *   end     the step that ends this one, which `for 3s` behind it adds; NONE: nothing ends it
+ *   family  the part of the cluster that the step acts on: enum step_family
+ *   span    how a diagram draws the node while the step lasts: enum step_span
  *   traits  HARMS: it breaks something; the others mend or move. LEADER: NODE may also be a role
  *           or `all`. FOLLOWER: NODE may be a follower. ALL: NODE may be `all`. DOWN: the node
- *           must be down. With LEADER or ALL it may be `it`, too
+ *           must be down. With LEADER or ALL it may be `it`, too. RECONFIGURES: an operator
+ *           carries it out. FREEZES, SLOWS_DISK and SKEWS_TIME are those of enum step_effect
+ *
+ * The order of the rows means nothing. Code that treats several kinds alike asks for a column.
  */
 #define SCENARIO_STEP_MAP(X)                                                                       \
-    X(POWER_LOSS, "power-loss NODE", "power loss", RESTART, HARMS | LEADER)                        \
-    X(CRASH, "crash NODE", "crash", RESTART, HARMS | LEADER) /* what was written stays */          \
-    X(RESTART, "restart NODE", "restart", NONE, ALL)         /* if it is down and not out */       \
-    X(PAUSE, "pause NODE FOR", "pause", NONE, HARMS | LEADER)                                      \
-    X(SLOW, "slow NODE turn TIME FOR", "slow", NONE, HARMS | LEADER)                               \
-    X(TRANSFER, "transfer NODE", "transfer", NONE, FOLLOWER)   /* the leader hands over */         \
-    X(CHANGE, "change NODE to ENGINE", "change", NONE, LEADER) /* NODE is asked first */           \
-    X(ADD, "add NODE as SUFFRAGE HOW", "add", NONE, 0)         /* it joins with an empty disk */   \
-    X(REMOVE, "remove NODE HOW", "remove", NONE, LEADER)       /* it ends by itself */             \
-    X(RETIRE, "retire NODE HOW", "retire", NONE, LEADER) /* and is switched off at the answer */   \
-    X(REPLACE, "replace NODE HOW", "replace", NONE, LEADER) /* and joins with an empty disk */     \
-    X(PROMOTE, "promote NODE HOW", "promote", NONE, 0)                                             \
-    X(PRIORITIZE, "prioritize NODE as PRIORITY HOW", "prioritize", NONE, LEADER)                   \
-    X(UPGRADE, "upgrade NODE", "upgrade", NONE, HARMS | LEADER) /* see scenario_upgrades */        \
-    X(DOWNGRADE, "downgrade NODE", "downgrade", NONE, HARMS | LEADER)                              \
-    X(RAISE, "raise NODE", "raise", NONE, LEADER)    /* the format; NODE is asked first */         \
-    X(RELOAD, "reload NODE", "reload", NONE, LEADER) /* low limits; the next one ends them */      \
-    X(DEFRAG, "defrag NODE", "defrag", NONE, LEADER) /* only on real processes */                  \
-    X(CUT, "cut LINK", "cut", JOIN, HARMS)           /* what is sent is lost */                    \
-    X(JOIN, "join LINK", "join", NONE, 0)            /* ends CUT, CLOG and QUALITY */              \
-    X(CLOG, "clog LINK FOR", "clog", NONE, HARMS)    /* what is sent arrives after its end */      \
-    X(QUALITY, "link LINK QUALITY", "link", JOIN, HARMS)                                           \
-    X(ISOLATE, "isolate NODE", "isolate", REJOIN, HARMS | LEADER)                                  \
-    X(REJOIN, "rejoin NODE", "rejoin", NONE, ALL)                                                  \
-    X(PARTITION, "partition GROUPS", "partition", HEAL, HARMS)                                     \
-    X(HEAL, "heal", "heal", NONE, 0) /* joins all links */                                         \
-    X(DISK_SLOW, "disk NODE slow FACTOR", "slow disk", DISK_SLOW, HARMS | LEADER)                  \
-    X(DISK_DELAY, "disk NODE delay TIME", "slow disk", DISK_SLOW, HARMS | LEADER) /* each sync */  \
-    X(DISK_HANG, "disk NODE hang FOR", "hung disk", NONE, HARMS | LEADER)                          \
-    X(STATE_HANG, "disk NODE hang-state FOR", "hung state disk", NONE, HARMS | LEADER)             \
-    X(DISK_LIE, "disk NODE lie FOR", "lying disk", NONE, HARMS | LEADER)                           \
-    X(DISK_EIO, "disk NODE eio CALL", "EIO", NONE, HARMS | LEADER)                                 \
-    X(DISK_ENOSPC, "disk NODE enospc", "ENOSPC", NONE, HARMS | LEADER)                             \
-    X(DISK_ROT, "disk NODE rot", "latent damage", NONE, HARMS | LEADER)                            \
-    X(DISK_FLIP, "disk NODE flip FILE", "flip", NONE, HARMS | DOWN)                                \
-    X(DISK_LOSE, "disk NODE lose FILE", "lost file", NONE, HARMS | DOWN)                           \
-    X(DISK_WIPE, "disk NODE wipe", "wipe", NONE, HARMS | DOWN)                                     \
-    X(DISK_SAVE, "disk NODE save", "save", NONE, 0) /* keeps a copy of what is synced */           \
-    X(DISK_RESTORE, "disk NODE restore", "old image", NONE, HARMS | DOWN)                          \
-    X(CLOCK_JUMP, "clock NODE jump TIME", "clock jump", NONE, HARMS | LEADER)                      \
-    X(CLOCK_STOP, "clock NODE stop FOR", "stopped clock", NONE, HARMS | LEADER)                    \
-    X(CLOCK_DRIFT, "clock NODE drift PPM", "clock drift", CLOCK_DRIFT, HARMS | LEADER)
+    X(POWER_LOSS, "power-loss NODE", "power loss", RESTART, NODE, DOWN, HARMS | LEADER)            \
+    X(CRASH, "crash NODE", "crash", RESTART, NODE, DOWN,                                           \
+      HARMS | LEADER) /* what was written stays */                                                 \
+    X(RESTART, "restart NODE", "restart", NONE, NODE, NONE, ALL) /* if it is down and not out */   \
+    X(PAUSE, "pause NODE FOR", "pause", NONE, NODE, PAUSED, HARMS | LEADER | FREEZES | SKEWS_TIME) \
+    X(SLOW, "slow NODE turn TIME FOR", "slow", NONE, NODE, NONE, HARMS | LEADER | SKEWS_TIME)      \
+    X(TRANSFER, "transfer NODE", "transfer", NONE, NODE, NONE,                                     \
+      FOLLOWER) /* the leader hands over */                                                        \
+    X(CHANGE, "change NODE to ENGINE", "change", NONE, NODE, NONE,                                 \
+      LEADER | RECONFIGURES) /* NODE is asked first */                                             \
+    X(ADD, "add NODE as SUFFRAGE HOW", "add", NONE, NODE, NONE,                                    \
+      RECONFIGURES) /* it joins with an empty disk */                                              \
+    X(REMOVE, "remove NODE HOW", "remove", NONE, NODE, NONE,                                       \
+      LEADER | RECONFIGURES) /* it ends by itself */                                               \
+    X(RETIRE, "retire NODE HOW", "retire", NONE, NODE, NONE,                                       \
+      LEADER | RECONFIGURES) /* and is switched off at the answer */                               \
+    X(REPLACE, "replace NODE HOW", "replace", NONE, NODE, NONE,                                    \
+      LEADER | RECONFIGURES) /* and joins with an empty disk */                                    \
+    X(PROMOTE, "promote NODE HOW", "promote", NONE, NODE, NONE, RECONFIGURES)                      \
+    X(PRIORITIZE, "prioritize NODE as PRIORITY HOW", "prioritize", NONE, NODE, NONE,               \
+      LEADER | RECONFIGURES)                                                                       \
+    X(UPGRADE, "upgrade NODE", "upgrade", NONE, NODE, NONE,                                        \
+      HARMS | LEADER) /* see scenario_upgrades */                                                  \
+    X(DOWNGRADE, "downgrade NODE", "downgrade", NONE, NODE, NONE, HARMS | LEADER)                  \
+    X(RAISE, "raise NODE", "raise", NONE, NODE, NONE,                                              \
+      LEADER | RECONFIGURES) /* the format; NODE is asked first */                                 \
+    X(RELOAD, "reload NODE", "reload", NONE, NODE, NONE,                                           \
+      LEADER) /* low limits; the next one ends them */                                             \
+    X(DEFRAG, "defrag NODE", "defrag", NONE, NODE, NONE, LEADER) /* only on real processes */      \
+    X(CUT, "cut LINK", "cut", JOIN, NETWORK, NONE, HARMS) /* what is sent is lost */               \
+    X(JOIN, "join LINK", "join", NONE, NETWORK, NONE, 0) /* ends CUT, CLOG and QUALITY */          \
+    X(CLOG, "clog LINK FOR", "clog", NONE, NETWORK, NONE,                                          \
+      HARMS) /* what is sent arrives after its end */                                              \
+    X(QUALITY, "link LINK QUALITY", "link", JOIN, NETWORK, NONE, HARMS)                            \
+    X(ISOLATE, "isolate NODE", "isolate", REJOIN, NETWORK, NONE, HARMS | LEADER)                   \
+    X(REJOIN, "rejoin NODE", "rejoin", NONE, NETWORK, NONE, ALL)                                   \
+    X(PARTITION, "partition GROUPS", "partition", HEAL, NETWORK, NONE, HARMS)                      \
+    X(HEAL, "heal", "heal", NONE, NETWORK, NONE, 0) /* joins all links */                          \
+    X(DISK_SLOW, "disk NODE slow FACTOR", "slow disk", DISK_SLOW, DISK, NONE,                      \
+      HARMS | LEADER | SLOWS_DISK)                                                                 \
+    X(DISK_DELAY, "disk NODE delay TIME", "slow disk", DISK_SLOW, DISK, NONE,                      \
+      HARMS | LEADER | SLOWS_DISK) /* each sync */                                                 \
+    X(DISK_HANG, "disk NODE hang FOR", "hung disk", NONE, DISK, HUNG,                              \
+      HARMS | LEADER | FREEZES | SLOWS_DISK)                                                       \
+    X(STATE_HANG, "disk NODE hang-state FOR", "hung state disk", NONE, DISK, HUNG,                 \
+      HARMS | LEADER | FREEZES | SLOWS_DISK)                                                       \
+    X(DISK_LIE, "disk NODE lie FOR", "lying disk", NONE, DISK, NONE, HARMS | LEADER)               \
+    X(DISK_EIO, "disk NODE eio CALL", "EIO", NONE, DISK, NONE, HARMS | LEADER)                     \
+    X(DISK_ENOSPC, "disk NODE enospc", "ENOSPC", NONE, DISK, NONE, HARMS | LEADER)                 \
+    X(DISK_ROT, "disk NODE rot", "latent damage", NONE, DISK, NONE, HARMS | LEADER)                \
+    X(DISK_FLIP, "disk NODE flip FILE", "flip", NONE, DISK, NONE, HARMS | DOWN)                    \
+    X(DISK_LOSE, "disk NODE lose FILE", "lost file", NONE, DISK, NONE, HARMS | DOWN)               \
+    X(DISK_WIPE, "disk NODE wipe", "wipe", NONE, DISK, NONE, HARMS | DOWN)                         \
+    X(DISK_SAVE, "disk NODE save", "save", NONE, DISK, NONE,                                       \
+      0) /* keeps a copy of what is synced */                                                      \
+    X(DISK_RESTORE, "disk NODE restore", "old image", NONE, DISK, NONE, HARMS | DOWN)              \
+    X(CLOCK_JUMP, "clock NODE jump TIME", "clock jump", NONE, CLOCK, NONE,                         \
+      HARMS | LEADER | SKEWS_TIME)                                                                 \
+    X(CLOCK_STOP, "clock NODE stop FOR", "stopped clock", NONE, CLOCK, NONE,                       \
+      HARMS | LEADER | SKEWS_TIME)                                                                 \
+    X(CLOCK_DRIFT, "clock NODE drift PPM", "clock drift", CLOCK_DRIFT, CLOCK, NONE,                \
+      HARMS | LEADER | SKEWS_TIME)
 
 enum scenario_step_kind {
 #define X(name, ...) STEP_##name,
@@ -119,6 +144,18 @@ enum scenario_step_kind {
 #undef X
         STEP_KINDS,
     STEP_NONE = STEP_KINDS,
+};
+
+/* A script with steps of several families is filed under the one that is listed last here. */
+enum step_family { FAMILY_NODE, FAMILY_NETWORK, FAMILY_DISK, FAMILY_CLOCK };
+
+enum step_span { STEP_SPAN_NONE, STEP_SPAN_DOWN, STEP_SPAN_PAUSED, STEP_SPAN_HUNG };
+
+/* What a step does to a node, as far as the checks of a run must allow for it. */
+enum step_effect {
+    EFFECT_FREEZES = 1,    /* The node cannot serve in a quorum while the step lasts. */
+    EFFECT_SLOWS_DISK = 2, /* Calls of the node's disk take longer than usual. */
+    EFFECT_SKEWS_TIME = 4, /* The node's timers fire early or late. */
 };
 
 enum scenario_file { SCENARIO_FILE_LOG = 1, SCENARIO_FILE_STATE = 2 };
@@ -422,6 +459,14 @@ bool scenario_undo(const struct scenario_step *step, uint32_t node, struct scena
 const char *scenario_step_note(uint8_t kind);
 bool scenario_step_harms(uint8_t kind);
 bool scenario_note_harms(const char *note);
+
+/* Returns a kind of step that leaves this note in the trace, or STEP_NONE. */
+uint8_t scenario_note_kind(const char *note);
+
+/* These return what the row of a kind of step says in SCENARIO_STEP_MAP. */
+enum step_family scenario_step_family(uint8_t kind);
+enum step_span scenario_step_span(uint8_t kind);
+bool scenario_step_has(uint8_t kind, enum step_effect effect);
 
 bool scenario_step_names_link(uint8_t kind); /* does its form have a LINK? */
 bool scenario_step_reconfigures(uint8_t kind); /* does an operator carry it out? */

@@ -19,10 +19,22 @@
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 /* Traits of steps. */
-enum { HARMS = 1, LEADER = 2, ALL = 4, DOWN = 8, FOLLOWER = 16 };
+enum {
+    FREEZES = EFFECT_FREEZES,
+    SLOWS_DISK = EFFECT_SLOWS_DISK,
+    SKEWS_TIME = EFFECT_SKEWS_TIME,
+    HARMS = 1 << 8,
+    LEADER = 1 << 9,
+    ALL = 1 << 10,
+    DOWN = 1 << 11,
+    FOLLOWER = 1 << 12,
+    RECONFIGURES = 1 << 13,
+};
+
+STATIC_ASSERT(STEP_KINDS < 64 && WHEN_KINDS < 64, "a set of forms has one bit for each");
 
 static const char *const STEP_FORMS[] = {
-#define X(name, form, note, end, traits) [STEP_##name] = form,
+#define X(name, form, ...) [STEP_##name] = form,
     SCENARIO_STEP_MAP(X)
 #undef X
 };
@@ -30,9 +42,12 @@ static const char *const STEP_FORMS[] = {
 static const struct {
     const char *note;
     uint8_t end;
-    uint8_t traits;
+    enum step_family family;
+    enum step_span span;
+    uint32_t traits;
 } STEPS[] = {
-#define X(name, form, note, end, traits) [STEP_##name] = {note, STEP_##end, traits},
+#define X(name, form, note, end, family, span, traits)                                             \
+    [STEP_##name] = {note, STEP_##end, FAMILY_##family, STEP_SPAN_##span, traits},
     SCENARIO_STEP_MAP(X)
 #undef X
 };
@@ -57,17 +72,48 @@ bool scenario_step_harms(uint8_t kind)
 
 bool scenario_step_names_link(uint8_t kind)
 {
-    return kind == STEP_CUT || kind == STEP_JOIN || kind == STEP_CLOG || kind == STEP_QUALITY;
+    ASSERT(kind < STEP_KINDS);
+    return strstr(STEP_FORMS[kind], "LINK") != NULL;
+}
+
+bool scenario_step_reconfigures(uint8_t kind)
+{
+    ASSERT(kind < STEP_KINDS);
+    return (STEPS[kind].traits & RECONFIGURES) != 0;
 }
 
 bool scenario_note_harms(const char *note)
 {
+    uint8_t kind = scenario_note_kind(note);
+    return kind != STEP_NONE && scenario_step_harms(kind);
+}
+
+uint8_t scenario_note_kind(const char *note)
+{
     for (uint8_t kind = 0; kind < STEP_KINDS; kind++) {
         if (strcmp(STEPS[kind].note, note) == 0) {
-            return scenario_step_harms(kind);
+            return kind;
         }
     }
-    return false;
+    return STEP_NONE;
+}
+
+enum step_family scenario_step_family(uint8_t kind)
+{
+    ASSERT(kind < STEP_KINDS);
+    return STEPS[kind].family;
+}
+
+enum step_span scenario_step_span(uint8_t kind)
+{
+    ASSERT(kind < STEP_KINDS);
+    return STEPS[kind].span;
+}
+
+bool scenario_step_has(uint8_t kind, enum step_effect effect)
+{
+    ASSERT(kind < STEP_KINDS);
+    return (STEPS[kind].traits & effect) != 0;
 }
 
 bool scenario_undo(const struct scenario_step *step, uint32_t node, struct scenario_step *ret_step)
@@ -268,21 +314,22 @@ static int read_operand(struct reader *r, struct bytes operand, struct draft *d,
     return reader_field(r, field_find(step_fields, "", operand), &d->step);
 }
 
-/* The forms in `range` have the same words up to `place`: those stay that go on with the next word
- * of the line. */
+/* The forms in the set `candidates` have the same words up to `place`: those stay that go on with
+ * the next word of the line. */
 static int narrow(struct reader *r, const char *what, const char *const *forms, uint32_t place,
-                  struct scenario_span *range)
+                  uint64_t *candidates)
 {
     char list[SCENARIO_ERROR_MAX / 2] = "";
     struct bytes last = {NULL, 0};
-    struct scenario_span found = {range->max, range->max};
+    uint64_t found = 0;
     if (!reader_more(r)) {
         return scenario_error(r->error, "the line ends where a %s is expected", what);
     }
-    for (uint64_t i = range->min; i < range->max; i++) {
+    for (uint64_t rest = *candidates; rest != 0; rest &= rest - 1) {
+        int i = __builtin_ctzll(rest);
         struct bytes next = form_word(forms[i], place);
         if (bytes_equal(next, r->words[r->at])) {
-            found = (struct scenario_span){u64_min(found.min, i), i + 1};
+            found |= UINT64_C(1) << i;
         }
         /* All words up to an operand tell more than the first. */
         next.size = strcspn((const char *) next.data, CAPITALS);
@@ -292,22 +339,22 @@ static int narrow(struct reader *r, const char *what, const char *const *forms, 
         }
         last = next;
     }
-    if (found.min == range->max && forms == STEP_FORMS && place == 0 &&
+    if (found == 0 && forms == STEP_FORMS && place == 0 &&
         (word_is(r->words[r->at], "kill") || word_is(r->words[r->at], "stop"))) {
         return reader_bad(r, r->words[r->at], "unknown fault; to kill a node, write `crash`");
     }
-    if (found.min == range->max) {
+    if (found == 0) {
         return reader_bad(r, r->words[r->at], "unknown %s; one of %s", what, list);
     }
     r->at++;
-    *range = found;
+    *candidates = found;
     return OK;
 }
 
 static int read_form(struct reader *r, const char *what, const char *const *forms, uint32_t count,
                      struct draft *d, uint32_t *ret_kind)
 {
-    struct scenario_span range = {0, count};
+    uint64_t candidates = (UINT64_C(1) << count) - 1;
     *ret_kind = 0;
     for (uint32_t place = 0;; place++) {
         struct bytes word = form_word(forms[*ret_kind], place);
@@ -318,8 +365,8 @@ static int read_form(struct reader *r, const char *what, const char *const *form
         if (is_operand(word)) {
             err = read_operand(r, word, d, ret_kind);
         } else {
-            err = narrow(r, what, forms, place, &range);
-            *ret_kind = (uint32_t) range.min;
+            err = narrow(r, what, forms, place, &candidates);
+            *ret_kind = (uint32_t) __builtin_ctzll(candidates);
         }
         if (err != OK) {
             return err;
@@ -550,7 +597,7 @@ static int check_target(const struct scenario *s, uint32_t target, struct buf *e
 
 static int check_node(const struct scenario *s, const struct scenario_step *step, struct buf *error)
 {
-    uint8_t traits = STEPS[step->kind].traits;
+    uint32_t traits = STEPS[step->kind].traits;
     bool it = step->a == SCENARIO_NODE_IT;
     if (it && (step->when.kind == WHEN_TIME || step->when.kind == WHEN_WRITES)) {
         return scenario_error(error, "`it` needs a condition that a node makes true");

@@ -121,9 +121,8 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
 {
     struct sim *sim = (struct sim *) w;
     struct node *n = &sim->nodes[node];
-    n->disk_troubled |= step->kind >= STEP_DISK_SLOW && step->kind <= STEP_STATE_HANG;
-    n->time_troubled |=
-        step->kind == STEP_PAUSE || step->kind == STEP_SLOW || step->kind >= STEP_CLOCK_JUMP;
+    n->disk_troubled |= scenario_step_has(step->kind, EFFECT_SLOWS_DISK);
+    n->time_troubled |= scenario_step_has(step->kind, EFFECT_SKEWS_TIME);
     switch (step->kind) {
     case STEP_PAUSE:
         n->paused_until_us = until_us;

@@ -130,7 +130,7 @@ void run_stall_update(struct run *r)
 
 void run_stall_fault(struct run *r, uint32_t node, const struct scenario_step *step)
 {
-    if (step->kind == STEP_PAUSE || step->kind == STEP_DISK_HANG || step->kind == STEP_STATE_HANG) {
+    if (scenario_step_has(step->kind, EFFECT_FREEZES)) {
         uint64_t *until_us = &r->outages->stall.frozen_until_us[node];
         *until_us = u64_max(*until_us, run_now(r) + step->for_us);
     }
