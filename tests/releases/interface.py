@@ -86,7 +86,7 @@ class Build:
 
 def commands(build):
     def listed(program):
-        overview = build.run(program, "--help").stdout.split("First steps")[0]
+        overview = re.sub(r"First steps:\n(  .*\n)+", "", build.run(program, "--help").stdout)
         return re.findall(r"^  ([a-z]+(?: [a-z-]+)?(?=  )|[a-z]+ [a-z-]{16,})", overview, re.M)
 
     found = {f"{program} {name}" for program in ("synod", "synod-sim") for name in listed(program)}
