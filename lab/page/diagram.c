@@ -356,25 +356,25 @@ static uint64_t step_lasts(const struct scenario *s, uint64_t time_us, uint8_t k
     return lasts;
 }
 
-static bool is_death(const char *note)
+/* Returns whether the note says that a node has stopped without a step of the script. */
+static bool is_failure(const char *note)
 {
-    return strcmp(note, "crash") == 0 || strcmp(note, "power loss") == 0 ||
-           strncmp(note, "ERR_", 4) == 0 || strcmp(note, "does not start") == 0;
+    return strncmp(note, "ERR_", 4) == 0 || strcmp(note, "does not start") == 0;
 }
 
 static void note_fault(struct diagram *d, const struct diagram_event *e)
 {
     const struct scenario *s = d->options->scenario;
     const char *note = e->note == NULL ? "" : e->note;
-    if (is_death(note)) {
+    uint8_t kind = scenario_note_kind(note);
+    enum step_span span = kind == STEP_NONE ? STEP_SPAN_NONE : scenario_step_span(kind);
+    if (span == STEP_SPAN_DOWN || is_failure(note)) {
         end_spans(d, e, ALL_SPANS);
         add_span(d, e, SPAN_DOWN, UNTIL_ENDED);
-    } else if (strcmp(note, "pause") == 0) {
-        add_span(d, e, SPAN_PAUSED, step_lasts(s, e->time_us, STEP_PAUSE));
-    } else if (strcmp(note, "hung disk") == 0) {
-        add_span(d, e, SPAN_DISK, step_lasts(s, e->time_us, STEP_DISK_HANG));
-    } else if (strcmp(note, "hung state disk") == 0) {
-        add_span(d, e, SPAN_DISK, step_lasts(s, e->time_us, STEP_STATE_HANG));
+    } else if (span == STEP_SPAN_PAUSED) {
+        add_span(d, e, SPAN_PAUSED, step_lasts(s, e->time_us, kind));
+    } else if (span == STEP_SPAN_HUNG) {
+        add_span(d, e, SPAN_DISK, step_lasts(s, e->time_us, kind));
     }
 }
 
