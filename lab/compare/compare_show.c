@@ -122,23 +122,26 @@ bool compare_is_calm(const struct comparison *c, uint32_t script)
 
 /* ---- Down-time by fault ---- */
 
-enum fault { FAULT_CRASHES, FAULT_NETWORK, FAULT_DISKS, FAULT_CLOCKS };
-static const char *const fault_names[] = {"crashes", "network", "disks", "clocks"};
+static const char *const fault_names[] = {[FAMILY_NODE] = "crashes",
+                                          [FAMILY_NETWORK] = "network",
+                                          [FAMILY_DISK] = "disks",
+                                          [FAMILY_CLOCK] = "clocks"};
 
-/* The kinds of steps are in the order of these faults, and the last of them names the script: nodes
- * crash for a damaged disk, too. Steps at 0 only prepare; a script without others has a network of
- * its own. */
-static enum fault fault_of(const struct scenario *s)
+/* The last family among its steps names a script, because nodes crash for a damaged disk, too.
+ * Steps at 0 only prepare; a script without others has a network of its own. */
+static enum step_family fault_of(const struct scenario *s)
 {
-    int last = -1;
+    enum step_family last = FAMILY_NODE;
+    bool has_fault = false;
     for (uint32_t i = 0; i < s->steps_count; i++) {
+        enum step_family family = scenario_step_family(s->steps[i].kind);
         bool prepares = s->steps[i].when.kind == WHEN_TIME && s->steps[i].at_us == 0;
-        last = !prepares && s->steps[i].kind > last ? s->steps[i].kind : last;
+        if (!prepares) {
+            has_fault = true;
+            last = family > last ? family : last;
+        }
     }
-    return last >= STEP_CLOCK_JUMP        ? FAULT_CLOCKS
-           : last >= STEP_DISK_SLOW       ? FAULT_DISKS
-           : last >= STEP_CUT || last < 0 ? FAULT_NETWORK
-                                          : FAULT_CRASHES;
+    return has_fault ? last : FAMILY_NETWORK;
 }
 
 const char *compare_fault(const struct scenario *s)
@@ -148,7 +151,7 @@ const char *compare_fault(const struct scenario *s)
 
 struct ranked {
     uint32_t script;
-    enum fault fault;
+    enum step_family fault;
     double down_us;
 };
 
