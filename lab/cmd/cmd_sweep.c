@@ -29,7 +29,8 @@ static const struct cmd_flag flags[] = {
     CMD_NUMBER("jobs", 'j', 1, POOL_WORKERS_MAX, "parallel runs (one per core)"),
     {"until-red", .help = "stop at the first red run"},
     CMD_NUMBER("run-limit", 0, 1, 86400,
-               "a run is red after this many seconds of real time (" HELP_NUMBER(RUN_LIMIT_S) ")"),
+               "a run is red after this many seconds, not counting waits for a CPU (" HELP_NUMBER(
+                   RUN_LIMIT_S) ")"),
     {"resume", 0, FLAG_TEXT, "FILE",
      .help = "save progress in this file, and resume from it after an interruption; --seeds, "
              "--seconds and --jobs may change in between"},

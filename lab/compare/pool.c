@@ -22,9 +22,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "lab/compare/time_used.h"
 
 enum {
-    WAIT_MS = 200,
+    WAIT_MS = TIME_USED_SAMPLE_US / 1000,
     CHUNK_MAX = 256,
     CHUNKS_EACH = 32,
     DONE = 77, /* how a child ends: nothing else in it, not even exit(0), does so */
@@ -36,7 +37,7 @@ struct worker {
     int errors_fd; /* -1: none */
     uint64_t first;
     uint64_t jobs;
-    uint64_t start_us;
+    struct time_used time;
 };
 
 struct pool {
@@ -135,7 +136,7 @@ static void start(struct pool *p, struct worker *w)
     }
     (void) close(ends[1]);
     w->fd = ends[0];
-    w->start_us = uv_hrtime() / 1000;
+    w->time = time_used_start(w->pid, uv_hrtime() / 1000);
     if (w->pid < 0) {
         release(p, w, &failed);
     }
@@ -175,7 +176,7 @@ static void wait_for_one(struct pool *p)
             continue;
         }
         bool ended = fds[i].revents != 0;
-        if (ended || uv_hrtime() / 1000 - w->start_us > (uint64_t) limit_s * 1000000) {
+        if (ended || time_used_sample(&w->time, uv_hrtime() / 1000) > limit_s * 1000000ULL) {
             struct pool_end end = reap(w, !ended);
             p->done += end.finished ? w->jobs : 0;
             release(p, w, &end);

@@ -24,7 +24,8 @@ struct pool_end {
 struct pool_options {
     uint32_t workers; /* processes at a time, 1 to POOL_WORKERS_MAX */
     uint32_t chunk;   /* jobs of one process; 0: chosen so that there are enough to share */
-    uint32_t limit_s; /* real time of a chunk; then it is killed. 0: POOL_LIMIT_S */
+    /* A chunk is killed after this much real time, not counting its waits for a CPU. */
+    uint32_t limit_s; /* 0: POOL_LIMIT_S */
     /* The processes ignore Ctrl-C, leave no core file, and write their stderr to errors_fd. */
     bool isolated;
     /* Whether the chunk that begins at `job` may start now. The pool ends when the answer is no

@@ -1,0 +1,75 @@
+/*
+ * test_pool_timing.c - the pool's time limit ends a job that spins or blocks, and spares one that
+ * waits for a CPU.
+ */
+#include "lab/compare/pool.h"
+
+#include <sched.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "tests/support/test.h"
+
+enum { CROWD = 8, CROWDED_S = 3 };
+
+struct outcomes {
+    uint32_t finished;
+    uint32_t late;
+};
+
+static void count_end(void *ctx, const struct pool_end *end)
+{
+    struct outcomes *outcomes = ctx;
+    outcomes->finished += end->finished;
+    outcomes->late += end->late;
+}
+
+/* Runs this many jobs at once, with a limit of one second. */
+static struct outcomes run_jobs(uint32_t count, void (*job)(void *ctx, uint64_t i, void *slot))
+{
+    struct outcomes outcomes = {0};
+    const struct pool_options options = {
+        .workers = count, .chunk = 1, .limit_s = 1, .ended = count_end, .ctx = &outcomes};
+    assert_true(pool_run(&options, count, 1, NULL, job, NULL));
+    return outcomes;
+}
+
+static void spin_or_block(void *ctx, uint64_t i, void *slot)
+{
+    (void) ctx;
+    (void) slot;
+    for (;;) {
+        if (i == 0) {
+            (void) pause();
+        }
+    }
+}
+
+static void spin_beyond_the_limit(void *ctx, uint64_t i, void *slot)
+{
+    (void) ctx;
+    (void) i;
+    (void) slot;
+    const time_t end = time(NULL) + CROWDED_S;
+    while (time(NULL) < end) {
+    }
+}
+
+TEST(test_pool_job_that_spins_or_blocks_is_late)
+{
+    assert_int_equal(run_jobs(2, spin_or_block).late, 2);
+}
+
+/* The jobs share one CPU, so each gets an eighth of it at most, and less on a busy machine. */
+TEST(test_pool_job_that_waits_for_a_cpu_is_not_late)
+{
+    cpu_set_t all;
+    cpu_set_t one;
+    CPU_ZERO(&one);
+    CPU_SET((size_t) sched_getcpu(), &one);
+    assert_int_equal(sched_getaffinity(0, sizeof all, &all), 0);
+    assert_int_equal(sched_setaffinity(0, sizeof one, &one), 0);
+    const struct outcomes outcomes = run_jobs(CROWD, spin_beyond_the_limit);
+    assert_int_equal(sched_setaffinity(0, sizeof all, &all), 0);
+    assert_int_equal(outcomes.finished, CROWD);
+}
