@@ -14,7 +14,8 @@ PATCHES = os.path.join(TOP, "tests", "mutants")
 ENGINES = ["raft", "multipaxos", "paxos"]
 LIVENESS = {"D10", "N1", "P12", "R11", "R12"}
 RANDOM_BATCH = 500
-BUILD_SECONDS = 1200
+SEARCH_SECONDS = 600
+HANG_SECONDS = 7200  # Only a hang takes this long, even on a busy machine.
 building = threading.Lock()
 
 
@@ -39,7 +40,7 @@ def make(*words):
             return 127, f"the program {program} is missing; run: apt-get install {program}"
     with building:
         return run(["env", "-u", "MAKEFLAGS", "make", "-s", "--no-print-directory", "BUILD=release",
-                    f"-j{os.cpu_count() or 1}", *words], BUILD_SECONDS)
+                    f"-j{os.cpu_count() or 1}", *words], HANG_SECONDS)
 
 
 class Mutant:
@@ -79,24 +80,42 @@ class Mutant:
         """Returns (red or None, runs): the first red run as the sweep's JSON gives it. Its seed is "?"
         if there is no verdict; that of a scenario is the file, and comes with an engine."""
         if self.random:
-            return self.search(start, seconds)
-        if self.by_pytest:
-            program = os.path.join(TOP, self.program)
-            code, text = run(["env", f"SYNOD={program}", "pytest", "-x", self.test, *self.environment], seconds)
-            red = {"property": self.property, "text": text[-400:], "seed": self.test if code == 1 else "?"}
-            return red if code != 0 else None, 1
+            return self.search(start, seconds or SEARCH_SECONDS)
         if self.test:
-            code, text = run(["env", *self.environment, self.program], seconds)
-            red = {"property": self.property, "text": text[-400:], "seed": "?" if code == 124 else self.test}
-            return red if code != 0 else None, 1
-        return self.play(seconds) if self.scenario else self.sweep(start, seeds, seconds)
+            return self.find_by_test(), 1
+        return self.play() if self.scenario else self.sweep(start, seeds, seconds)
+
+    def run_test(self, program: str, *case: str) -> tuple[int, str]:
+        if self.by_pytest:
+            synod = os.path.join(TOP, program)
+            return run(["env", f"SYNOD={synod}", "pytest", "-x", self.test, *self.environment], HANG_SECONDS)
+        return run(["env", *self.environment, program, *case], HANG_SECONDS)
+
+    def find_by_test(self) -> dict[str, str] | None:
+        """A failure counts only if the case that failed passes without the patch."""
+        code, text = self.run_test(self.program)
+        if code == 0:
+            return None
+        no_verdict = {"property": self.property, "text": text[-400:], "seed": "?"}
+        if code == 124 or (self.by_pytest and code != 1):
+            return no_verdict
+        # A C test that dies names no failed case, but it has died in the last one that it began.
+        failed = re.findall(r"^\[  FAILED  \] (test\S+)", text, re.M)[:1]
+        case = failed or re.findall(r"^\[ RUN      \] (test\S+)", text, re.M)[-1:]
+        unbroken = "build/synod" if self.by_pytest else f"build/release/{self.test}"
+        code, control = make(unbroken)
+        if code == 0:
+            code, control = self.run_test(unbroken, *case)
+        if code != 0:
+            return no_verdict | {"text": f"the test also fails without the patch: {control[-400:]}"}
+        return no_verdict | {"seed": self.test}
 
     def search(self, start: int, seconds: float) -> tuple[dict[str, str] | None, int]:
         """The engines take turns, until a run is red or they have used so much CPU time."""
         runs = 0
         while seconds > 0:
             code, text = run([self.program, "explore", "--random", "--engine", ",".join(self.engines),
-                              "--seed", str(start), "--runs", str(RANDOM_BATCH)], BUILD_SECONDS)
+                              "--seed", str(start), "--runs", str(RANDOM_BATCH)], HANG_SECONDS)
             for count, cpu in re.findall(r"(\d+) green runs .* in ([\d.]+) s", text):
                 runs += int(count)
                 seconds -= float(cpu)
@@ -112,9 +131,10 @@ class Mutant:
         result = os.path.join(self.folder, "sweep.json")
         if os.path.exists(result):
             os.remove(result)
+        limit = ["--seconds", str(seconds)] if seconds else []
         code, text = run([self.program, "sweep", "--engine", ",".join(self.engines), "--from", str(start),
-                          "--seeds", str(seeds), "--seconds", str(seconds), "--jobs", "1", "--until-red",
-                          "--no-reach", "--quiet", "--run-limit", "60", "--json", result], seconds + 120)
+                          "--seeds", str(seeds), *limit, "--jobs", "1", "--until-red",
+                          "--no-reach", "--quiet", "--run-limit", "60", "--json", result], HANG_SECONDS)
         if code not in (0, 1) or not os.path.exists(result):
             return {"property": "", "text": f"sweep ended with {code}: {text[-200:]}", "seed": "?"}, 0
         with open(result, encoding="utf-8") as file:
@@ -122,9 +142,9 @@ class Mutant:
         reds = sorted(data["reds"], key=lambda red: int(red["seed"].split(":")[1]))
         return (reds[0] if reds else None), data["runs"]
 
-    def play(self, seconds):
+    def play(self):
         for runs, engine in enumerate(self.engines, 1):
-            code, text = run([self.program, "run", "--engine", engine, "--scenario", self.scenario], seconds)
+            code, text = run([self.program, "run", "--engine", engine, "--scenario", self.scenario], HANG_SECONDS)
             broken = re.search(r"^  property +(\w+)", text, re.M)
             void = text.startswith("VOID")  # the mutant got in the script's way, but was not found
             if code != 0 and not void:
