@@ -12,12 +12,13 @@ from synod_cluster import LocalCluster
 from synod_sim import GREEN, expect, path, sim, write
 
 ENGINES = ["paxos", "multipaxos", "raft"]
+# The run waits for the calls that are open at its end, and they count. Only a hang reaches their timeout.
 FAULTS = """scenario 2
 nodes 3
 length 3s
 option election 300ms
 option heartbeat 30ms
-clients 6 keys 4 rate 100 timeout 1s retry 50%
+clients 6 keys 4 rate 100 timeout 60s retry 50%
 at 500ms crash 1
 at 1s restart 1
 at 1500ms isolate 2 for 500ms

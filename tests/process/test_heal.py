@@ -7,6 +7,7 @@ import shutil
 import signal
 import socket
 import subprocess
+from pathlib import Path
 
 from commands import when_ready
 from slow_machine import scaled, within
@@ -107,13 +108,24 @@ def need_strace():
         raise Skip("strace does not work here")
 
 
+def serve_under_strace(c, options, flags):
+    """Returns the exit code and the traced calls. The start may take any time while it makes such calls."""
+    calls = Path(c.dir, "strace")
+    calls.write_text("")
+    process = subprocess.Popen(["strace", "-o", calls, *options, SYNOD, "serve", *flags], stderr=subprocess.DEVNULL)
+    try:
+        wait_for(lambda: process.poll() is not None, "the start to end", step=0.01, progress=lambda: calls.stat().st_size)
+    finally:
+        process.terminate()
+    return process.returncode, calls.read_text()
+
+
 def test_the_names_of_new_directories_are_synced():
     need_strace()
     with Cluster(nodes=1) as c:
         top = os.path.realpath(c.dir)
-        calls = subprocess.run(["strace", "-y", "-e", "fsync", SYNOD, "serve", *usual(c[1])[:-1],
-                                f"{top}/a/b", "--init", "--trace", "/no/such/trace"],
-                               stderr=subprocess.PIPE, text=True, timeout=PATIENCE).stderr
+        flags = [*usual(c[1])[:-1], f"{top}/a/b", "--init", "--trace", "/no/such/trace"]
+        _, calls = serve_under_strace(c, ["-y", "-e", "fsync"], flags)
         assert f"<{top}>" in calls and f"<{top}/a>" in calls, calls
 
 
@@ -126,16 +138,15 @@ def test_kill_at_every_rename_of_a_healing():
         # With this trace it opens its new data and ends before it serves, so the key stays new.
         flags = [*usual(c[3]), "--trace", "/no/such/trace"]
         for point in range(1, 100):
-            run = subprocess.run(["strace", "-o", os.devnull, "-e",
-                                  f"inject=/^rename:signal=KILL:when={point}", SYNOD, "serve", *flags],
-                                 stderr=subprocess.DEVNULL, timeout=PATIENCE)
+            kill = ["-e", "trace=/^rename,fsync,fdatasync", "-e", f"inject=/^rename:signal=KILL:when={point}"]
+            code, _ = serve_under_strace(c, kill, flags)
             if point == 1:
                 shutil.copytree(c[3].data_dir, os.path.join(copy, "n3"))
             refused(flags, "/no/such/trace")
             kept = sorted(os.path.basename(f) for f in c[3].files("damaged-*/*"))
             assert set(kept) - {"expendable"} == {"key", "log", "members", "state"}, (point, kept)
             assert not c[3].files("joining")
-            if run.returncode != -signal.SIGKILL:
+            if code != -signal.SIGKILL:
                 break
             c.restore_data(copy, 3)
         assert point > 15, point

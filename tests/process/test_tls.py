@@ -1,6 +1,7 @@
 """TLS at the client port, with synod, etcdctl, curl and Python's ssl as clients (docs/guide/tls.md)."""
 
 import contextlib
+import functools
 import http.client
 import os
 import re
@@ -280,14 +281,16 @@ def test_flood_of_handshakes_does_not_hold_up_a_client():
         hello = written.read()
         friend = stack.enter_context(c.connect())
         strangers = [stack.enter_context(c.dial()) for _ in range(300)]
-        wait_for(lambda: c.metric("synod_connections") > 301, "all to be accepted")
+        connections = functools.partial(c.metric, "synod_connections")
+        wait_for(lambda: connections() > 301, "all to be accepted", progress=connections)
         c.node.pause()
         for s in strangers:
             s.sendall(hello + b"garbage")  # fails when the node has done its work
         friend.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
         c.node.resume()
         assert metric_in(friend, "synod_tls_failures_total") < 150
-        wait_for(lambda: c.metric("synod_tls_failures_total") == 300, "all to be served")
+        failures = functools.partial(c.metric, "synod_tls_failures_total")
+        wait_for(lambda: failures() == 300, "all to be served", progress=failures)
 
 
 def test_start_and_check_find_bad_files():

@@ -41,9 +41,10 @@ class Load(threading.Thread):
                 self.error = result.stdout.decode(errors="replace")
 
     def wait(self, more, timeout=PATIENCE):
-        """Until so many more writes are acknowledged."""
+        """Until so many more writes are acknowledged. The timeout is for each burst."""
         goal = self.acknowledged + more
-        wait_for(lambda: self.error or self.acknowledged >= goal, f"{more} more writes", timeout)
+        wait_for(lambda: self.error or self.acknowledged >= goal, f"{more} more writes", timeout,
+                 progress=lambda: self.acknowledged)
         assert self.error is None, self.error
 
     def stop(self):
@@ -57,8 +58,7 @@ def wait_for_entry(nodes, index):
     that takes depends on the machine: the slower it is, the more writes share one entry."""
     def last():
         return min(node.metric("synod_log_last_index") for node in nodes)
-    while (seen := last()) < index:
-        wait_for(lambda: last() > seen, f"the logs to grow beyond entry {seen}")
+    wait_for(lambda: last() >= index, f"the logs to reach entry {index}", progress=last)
 
 
 def read_all(cluster, node):

@@ -69,13 +69,17 @@ def need_localhost():
         raise Skip("/etc/hosts lacks localhost") from None
 
 
-def wait_for(condition, what, timeout=PATIENCE, step=0.05):
-    """Calls condition() until it gives something true, which is returned; what: for the error."""
+def wait_for(condition, what, timeout=PATIENCE, step=0.05, progress=None):
+    """Calls condition() until it gives something true, which is returned; what: for the error.
+    The timeout starts over whenever progress() returns a higher number than before."""
     end = time.monotonic() + timeout
+    reached = 0
     while True:
         value = condition()
         if value:
             return value
+        if progress and (now := progress()) > reached:
+            reached, end = now, time.monotonic() + timeout
         if time.monotonic() >= end:
             raise Timeout(f"waited {timeout:g} s for: {what}", timeout)
         time.sleep(step)
