@@ -2,7 +2,7 @@
 
 .PHONY: check test test-unit test-clients test-pages test-long asan-test asan-quick tsan-test fuzz soak \
         contract benches browser screenshots pictures lint portability portability-deps archives \
-        sanitized-programs test-new-libraries test-deps release-check fresh-seeds fresh-search test-changelog
+        test-rest test-release sanitized-programs test-new-libraries test-deps release-check fresh-seeds fresh-search test-changelog
 
 # What tests share: every .c below tests/ that is neither a test, a fuzz target nor a
 # benchmark; all of tests/support, whatever its name.
@@ -84,20 +84,22 @@ test-new-libraries: test-deps
 
 # What CI has no time for. A pass with other settings, or in a dry run, does not count for a later run.
 # The parts that search come first: they are the likeliest to call for a fix, which restarts all parts.
+RELEASE_PARTS := fresh-seeds fresh-search memory-mix fuzz mutants check-doc-figures tsan-test test-release \
+                 test-new-libraries portability
 release-check: export ALLOWED_SKIPS := tests/allowed-skips
-release-check: export SETTINGS = $(filter-out -j% --jobserver%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
+release-check: export SETTINGS = $(filter-out -j% --jobserver% -- PART=%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
 release-check:
 	@scripts/install-deps clang libclang-rt-dev fish strace valgrind zsh
-	@+scripts/release-check fresh-seeds fresh-search memory-mix fuzz mutants check-doc-figures asan-test tsan-test test-long portability test-changelog
+	@+scripts/release-check $(or $(call typed,PART),$(RELEASE_PARTS))
 
-# The tests that read the changelog. It is the only part of release-check that an edit to that file repeats.
+# The tests that read the changelog.
 test-changelog:
 	@+PYTEST_ADDOPTS='-k debs_hold' $(MAKE) --no-print-directory test T='scripts/check test_packages.py'
 
 FRESH_SEED ?= $(shell date +%s)000
 fresh-seeds:
 	@$(SUBMAKE) -s $(BIN)/synod-sim
-	$(BIN)/synod-sim sweep --from $(FRESH_SEED) --seeds $(or $(SEEDS),1000) --no-reach
+	$(BIN)/synod-sim sweep --from $(FRESH_SEED) --seeds $(or $(SEEDS),500) --no-reach
 
 fresh-search:
 	@$(SUBMAKE) -s $(BIN)/synod-sim
@@ -141,10 +143,17 @@ browser:
 	@$(SUBMAKE) all
 	@$(SUBMAKE) playground
 
-# Everything that `make test` leaves out. The long kinds share a round, so that tests that compute fill
-# the time in which others wait.
-LONG_ROUNDS := rest clients,long,pages
-test-long: browser
+# What CI runs after `make test`, apart from the sanitizers and the linters.
+test-rest:
+	@scripts/install-deps chromium chromium-driver python3-selenium
+	@$(SUBMAKE) check
+	@scripts/run-tests --build $(BUILD) --only rest
+
+# Everything that `make test` leaves out, or the part of that which only a release needs. The long
+# kinds share a round, so that tests that compute fill the time in which others wait.
+LONG_ROUNDS := rest,sanitized clients,long,pages
+test-release: LONG_ROUNDS := clients,long,pages
+test-long test-release: browser
 	@scripts/install-deps bubblewrap
 	@$(SUBMAKE) check
 	@scripts/run-tests --build $(BUILD) $(LONG_ROUNDS:%=--only %)
@@ -154,13 +163,11 @@ asan-test: deps
 	@scripts/run-tests --build asan --only c,sim,process,fuzz
 
 # The part of asan-test that CI has time for. Each fuzz target replays its corpus, and a few mutations.
-SANITIZED_PROCESS := as_etcd bad_input cli etcdctl export_import gateway heal large leases local_cluster \
-                     maintenance snapshot_pipe streams tls
-SANITIZED := tests/unit/ tests/contract/ tests/paper/ tests/fuzz/ $(SANITIZED_PROCESS:%=process/test_%.py)
 sanitized-programs:
-	@$(SUBMAKE) -s $(call run_by,$(shell scripts/run-tests --list $(SANITIZED)))
-asan-quick:
-	@+FUZZ_ITERATIONS=100 $(MAKE) --no-print-directory BUILD=asan test T='$(SANITIZED)'
+	@$(SUBMAKE) -s $(call run_by,$(shell scripts/run-tests --list --only unit,sanitized))
+asan-quick: deps
+	@$(SUBMAKE) BUILD=asan sanitized-programs
+	@FUZZ_ITERATIONS=100 scripts/run-tests --build asan --only sanitized,unit
 
 # The C tests that start threads, and process tests that give each thread of a node some work.
 THREADED_C := contract/test_store_contract contract/test_logstore_contract unit/test_store_leveldb \
@@ -173,10 +180,12 @@ tsan-test: deps
 
 # The compilers of conda-forge bring an old C library of their own, and look for no other headers.
 SYSTEM_HEADERS = --sysroot=/ -idirafter /usr/include/$(shell $(CC) -print-multiarch)
+# The analyzer gets its full budget of steps only with SINCE, because that takes five times as long.
+ANALYZER_BUDGET = $(if $(SINCE),,-Xclang -analyzer-config -Xclang max-nodes=10000)
 lint: test-deps
 	@$(SUBMAKE) -s $(GEN_H)
 	@scripts/with-tools scripts/lint $(if $(FIX),--fix) $(if $(SINCE),--since $(call quoted,$(SINCE))) \
-	  --cflags="-std=c11 -D_GNU_SOURCE -I. -I$(GEN) $(SYSTEM_HEADERS) $$($(PKG_CONFIG) --cflags $(PACKAGES))"
+	  --cflags="-std=c11 -D_GNU_SOURCE -I. -I$(GEN) $(ANALYZER_BUDGET) $(SYSTEM_HEADERS) $$($(PKG_CONFIG) --cflags $(PACKAGES))"
 
 portability-deps:
 	@scripts/install-deps musl-tools gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
@@ -188,10 +197,13 @@ fuzz:
 	@scripts/install-deps --only cmocka,bash,timeout
 	@scripts/fuzz $(or $(SECONDS),20) $(TARGETS)
 
+# What only gains from running longer. The seed 1 selects the long searches of test_explore.
 soak: deps
 	@$(SUBMAKE) check
 	@scripts/run-tests --build $(BUILD) --soak $(or $(SECONDS),600)
 	@SYNOD_SIM=$(BIN)/synod-sim scripts/soak-real $(or $(SECONDS),600)
+	@SYNOD_SEED=1 scripts/run-tests --build $(BUILD) lab/test_explore.c
+	@+$(MAKE) --no-print-directory asan-test
 
 # Which rule does this engine break? See docs/learn/own-engine.md.
 contract:

@@ -2,8 +2,9 @@ name: CI
 
 on:
   push:
-    branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 3 * * 0'
 
 permissions:
   contents: read
@@ -11,11 +12,14 @@ permissions:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     strategy:
       fail-fast: false
       matrix:
-        stage: [quick, libraries, rest, long, asan, lint]
+        # A commit gets .ci/run. Once a week, each part of `make release-check` gets a job.
+        part: >-
+          ${{ fromJSON(github.event_name == 'schedule' && '["fresh-seeds", "fresh-search", "memory-mix", "fuzz", "mutants",
+          "check-doc-figures", "tsan-test", "test-release", "test-new-libraries", "portability"]' || '["ci"]') }}
     # The packages and instruction counts are those of Debian 12. The tests create namespaces, mounts and loop
     # devices, and need an init process that reaps orphans.
     container:
@@ -28,18 +32,21 @@ jobs:
           apt-get install -y --no-install-recommends bzip2 ca-certificates curl default-jdk-headless git make maven \
             procps python3-pip xz-utils
           git config --system --add safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The linters and the upgrade tests read earlier releases.
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
+        if: matrix.part != 'ci'
         with:
           go-version: '1.26'
           cache: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
+        if: matrix.part != 'ci'
         with:
           node-version: 20
       - uses: dtolnay/rust-toolchain@stable
-      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.part != 'ci'
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       # Only a cgroup without processes can limit its children, so those of the container move aside first.
@@ -52,4 +59,9 @@ jobs:
           echo +memory >cgroup.subtree_control
           echo +memory >synod-tests/cgroup.subtree_control
           echo "SYNOD_TEST_CGROUP=$PWD/synod-tests" >>"$GITHUB_ENV"
-      - run: .ci/run ${{ matrix.stage }}
+      - if: matrix.part == 'ci'
+        run: .ci/run
+      - if: matrix.part != 'ci'
+        env:
+          PART: ${{ matrix.part }}
+        run: make release-check PART="$PART"

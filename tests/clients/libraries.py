@@ -14,8 +14,6 @@ import pytest
 from go_tests import BUILT, ENGINES, HERE, build
 from synod_cluster import PATIENCE, Cluster, Skip
 
-outside_ci = pytest.mark.skipif(bool(os.environ.get("CI")), reason="takes too long for CI; run make test-clients")
-
 
 def need(package, *tools):
     """Skips the module unless these tools are there."""

@@ -5,8 +5,6 @@ import json
 import sys
 from types import SimpleNamespace
 
-from libraries import outside_ci
-
 import steady_writer
 from control_plane import ControlPlane
 from machines import machines
@@ -15,7 +13,6 @@ from shim import Shim
 RATE, SECONDS, SYNC_MS = 15, 60, 20
 
 
-@outside_ci
 def test_steady_writes_beside_the_health_check_all_succeed():
     with machines(1) as (m,):
         k = ControlPlane(m)

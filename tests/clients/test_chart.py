@@ -8,7 +8,6 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from libraries import outside_ci
 
 from control_plane import kubernetes, programs
 from kubelet import CORE, Kubelet, Pod
@@ -320,7 +319,6 @@ def test_secure_cluster_lives_through_a_lost_volume_scaling_and_an_upgrade(relea
     assert archiver.exec("synod", "archive", "list", "/var/lib/synod/archive").returncode == 0
 
 
-@outside_ci
 @with_release
 def test_cluster_without_volumes_waits_for_a_restore(release):
     release.apply({"auth": {"rootSecret": "misspelt"}, "nodeSelector": {"no": "where"}})
@@ -370,7 +368,6 @@ def test_cluster_without_volumes_waits_for_a_restore(release):
     assert release.synod("get", "a", "--print-value-only") == "kept\n"
 
 
-@outside_ci
 @with_release
 def test_five_members_shrink_only_while_the_rest_is_healthy_and_grow_again(release):
     release.apply({"replicas": 5})
@@ -393,7 +390,6 @@ def test_five_members_shrink_only_while_the_rest_is_healthy_and_grow_again(relea
     assert "equal: 5 of 5" in release.synod("hash")
 
 
-@outside_ci
 @with_release
 def test_bad_upgrades_leave_the_quorum(release):
     release.apply({})
@@ -423,7 +419,6 @@ def test_bad_upgrades_leave_the_quorum(release):
     release.settle(3)
 
 
-@outside_ci
 @with_release
 def test_rendered_manifests_with_separate_issuers(release):
     values = SECURE | {"tls": SECURE["tls"] | {"separateIssuers": True}, "serviceMonitor": {"enabled": False}}

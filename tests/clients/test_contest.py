@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from libraries import etcd_3_4, etcd_program, outside_ci, start_etcd, three_nodes
+from libraries import etcd_3_4, etcd_program, start_etcd, three_nodes
 
 from synod_cluster import OK, SYNOD, Cluster, free_ports, synod, wait_for
 from synod_sim import GREEN, RED, USAGE, expect, path, sim, write
@@ -29,7 +29,6 @@ def contest(etcd, script, code=GREEN):
     return json.loads(Path(path("contest.json")).read_text())["scripts"][0]["engines"][0]
 
 
-@outside_ci
 @pytest.mark.parametrize("fault", ["crash leader", "pause leader for 10s", "isolate leader", "transfer follower"])
 def test_fault_reaches_the_leader(etcd, fault, monkeypatch):
     monkeypatch.setenv("ETCD_DATA_DIR", path("not-ours"))
@@ -40,7 +39,6 @@ def test_fault_reaches_the_leader(etcd, fault, monkeypatch):
     assert shlex.split(cell["replay"])[-2:] == ["--etcd", etcd]
 
 
-@outside_ci
 def test_no_message_crosses_a_partition(etcd):
     """After five seconds etcd gives up its streams, and tries other connections."""
     cell = contest(etcd, f"length 12s\n{CLIENTS}\nmix put 1\nat 0s isolate all")
@@ -48,13 +46,11 @@ def test_no_message_crosses_a_partition(etcd):
     assert cell["measures"]["unknown"]["median"] > 0
 
 
-@outside_ci
 def test_serializable_reads_during_a_partition_are_red(etcd):
     cell = contest(etcd, f"length 6s\n{CLIENTS} reads local\nmix put 1 get 4\nat 0s isolate follower\nexpect red K1")
     assert cell["verdict"] == "red as expected 1/1"
 
 
-@outside_ci
 def test_verify_as_a_user_across_a_crash():
     with three_nodes("etcd") as c:
         for command in "user add root:top", "user grant-role root root", "auth enable":
@@ -68,7 +64,6 @@ def test_verify_as_a_user_across_a_crash():
             v.ends(GREEN, "Checking etcd 3", "The keys are removed")
 
 
-@outside_ci
 def test_watch_after_compaction_finds_the_missing_delete_only_in_3_4(etcd):
     result = sim(
         "compare", "--real", "-e", "etcd", "--etcd", etcd, "--trials", 1, "--no-output", "watch-after-compaction"
@@ -91,7 +86,6 @@ def grpc_proxy(etcd, c):
             proxy.kill()
 
 
-@outside_ci
 def test_verify_is_green_through_kills_pauses_compactions_and_the_grpc_proxy(etcd):
     with Cluster() as c:
         start_etcd(c, etcd)
@@ -143,7 +137,6 @@ def test_wrong_program_is_a_usage_error():
     expect(sim(*compare, "--real", "--etcd", alias), USAGE, err="needs etcd among the engines")
 
 
-@outside_ci
 @pytest.mark.parametrize("engine", ["paxos", "multipaxos", "raft", "etcd"])
 @pytest.mark.parametrize(
     "lines",

@@ -1,13 +1,11 @@
 """The same requests to Synod and to a real etcd, which is built from its Go module: go/differ.
 
-SEED chooses the random sequences, and OPERATIONS their length on each engine. CI has time for one engine's.
+SEED chooses the random sequences, and OPERATIONS their length on each engine.
 """
-
-import os
 
 from go_tests import build, go_cases
 
 test_go = go_cases(build("go-differ", "differ", "test", "-c", "-vet=off"),
-                   on_every_engine=() if os.environ.get("CI") else "TestRandom",
+                   on_every_engine="TestRandom",
                    ETCD=build("etcd", ".", "build", "go.etcd.io/etcd/server/v3"),
                    GOMAXPROCS="1", GOGC="400")  # one call at a time: more threads only spin

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from libraries import BUILT, HERE, etcd_program, outside_ci
+from libraries import BUILT, HERE, etcd_program
 from console import NETWORK, PLAIN_CLUSTER, SYSTEMD, blocks, console, localized
 from control_plane import programs
 from synod_cluster import ROOT, Skip
@@ -67,7 +67,6 @@ ADDED after
 """)
 
 
-@outside_ci
 def test_kubernetes_outlives_a_node(monkeypatch):
     monkeypatch.setenv("PATH", f"{os.environ['PATH']}:{programs()}")
     for tool in "openssl", "curl", "jq":

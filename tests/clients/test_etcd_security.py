@@ -8,7 +8,7 @@ import ssl
 from pathlib import Path
 
 import pytest
-from libraries import etcd_program, outside_ci
+from libraries import etcd_program
 
 from certificates import CA, CERTIFICATES, LEAF, client_context, gets_in, issue_all, openssl, revoke
 from synod_cluster import OK, PATIENCE, SYNOD, Cluster, free_ports, synod, wait_for
@@ -46,7 +46,7 @@ def pki(tmp_path_factory):
     return folder
 
 
-@pytest.fixture(scope="module", params=["synod", pytest.param("etcd", marks=outside_ci)])
+@pytest.fixture(scope="module", params=["synod", "etcd"])
 def program(request):
     return [os.path.abspath(SYNOD), "etcd"] if request.param == "synod" else [etcd_program("etcd")]
 
@@ -124,7 +124,6 @@ def test_clients(program, pki, c, settings, admitted):
     assert {name for name in SIGNED | {"stranger", None} if gets_in(pki, url, name)} == admitted
 
 
-@outside_ci
 def test_chains(program, c):
     folder = Path(c.dir)
     issue_all(folder)
@@ -134,7 +133,6 @@ def test_chains(program, c):
     assert {name: gets_in(folder, url, name) for name in wanted} == wanted
 
 
-@outside_ci
 def test_the_chains_that_the_guide_lists_as_differences(program, c):
     directory = "permitted;dirName:inside\n[inside]\nCN=a"
     only_in = [  # The last column says who admits the client.
@@ -211,7 +209,6 @@ def test_a_certificate_logs_in_only_with_client_cert_auth(program, pki, c, names
     assert synod("put", "k", "v", *as_user(pki, "node", url)).returncode != OK
 
 
-@outside_ci
 @pytest.mark.parametrize(
     ("settings", "pause_s"),
     [({"auth-token-ttl": 1}, 3), ({"auth-token": "jwt,priv-key=pki/node.key,sign-method=ES256,ttl=2s"}, 0.05)],

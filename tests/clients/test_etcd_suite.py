@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 from go_tests import ENGINES, HERE, build
-from libraries import etcd_program, need, output_folder, outside_ci
+from libraries import etcd_program, need, output_folder
 
 from slow_machine import rerun_if_slow, unless_stalled
 from synod_cluster import SYNOD, Skip
@@ -23,13 +23,10 @@ from synod_cluster import SYNOD, Skip
 MODULE = "go.etcd.io/etcd/tests/v3"
 LIMIT_S = 400
 ELECTION_S = 1  # etcd's default election timeout
-WATCH_DELAY_S = 0.15  # what the tests of watch delays allow, under a load that fills the CPUs
 # The shell stays as process 1, so that the test receives signals as usual, and its servers end with it.
 NAMESPACES = ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"]
 ISOLATED = [*NAMESPACES, "sh", "-c", 'ip link set lo up && "$@"; exit', "sh"]
 
-if os.environ.get("CI"):  # A mark would skip the tests only after compiling them.
-    raise Skip(outside_ci.kwargs["reason"])
 need("util-linux, iproute2 and curl", "unshare", "ip", "curl")
 if subprocess.run([*ISOLATED, "true"], check=False).returncode != 0:
     raise Skip("needs user namespaces")
@@ -72,12 +69,13 @@ def chosen_tests() -> list[str]:
     lines = re.findall(r"(?m)^(\w+) +(\S+)", Path(HERE, "etcd_suite.txt").read_text())
     listed = {test: kind for kind, test in lines}
     assert listed.keys() < set(tests)
-    return [test for test in tests if listed.get(test) == os.environ.get("LISTED")]
+    # The tests of watch delays allow 150 ms under a load that fills the CPUs, so they judge the machine.
+    return [test for test in tests if listed.get(test) == os.environ.get("LISTED") and "WatchDelay" not in test]
 
 
 def runs_alone(test: str) -> bool:
-    """These cannot share the CPUs: they time a watch, hash dozens of passwords, or use tokens that soon expire."""
-    return bool(re.search("WatchDelay|Perm$|JWT", test))
+    """These cannot share the CPUs: they hash dozens of passwords, or use tokens that soon expire."""
+    return bool(re.search("Perm$|JWT", test))
 
 
 def has_passed(output: str) -> bool:
@@ -88,12 +86,11 @@ def has_passed(output: str) -> bool:
 def run_test(test: str, _engine: str) -> None:
     """Only a stall of half the deadline earns a rerun."""
     package, name = test.split("/")
-    deadline_s = WATCH_DELAY_S if "WatchDelay" in name else ELECTION_S
     tries = itertools.count(1)
 
     def attempt(_scale: int) -> None:
         log = Path(output_folder("etcd-suite"), f"{package}-{name}.{next(tries)}.log")
-        with unless_stalled(deadline_s / 2):
+        with unless_stalled(ELECTION_S / 2):
             output = run_package(package, "-test.v", f"-test.run=^{name}$")
             log.write_text(output)
             if not has_passed(output):

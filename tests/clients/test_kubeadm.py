@@ -10,7 +10,7 @@ import os
 from pathlib import Path
 
 import pytest
-from libraries import etcd_3_4, etcd_program, outside_ci
+from libraries import etcd_3_4, etcd_program
 
 from control_plane import CONTROLLERS, ControlPlane, programs
 from machines import machines
@@ -175,7 +175,6 @@ def move(planes, program, without, *restore):
     return before
 
 
-@outside_ci
 @pytest.mark.parametrize("release", ["3.4", "3.7"])
 def test_kubernetes_moves_to_synod_and_back(release):
     if release == "3.4":

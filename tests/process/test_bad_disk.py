@@ -1,4 +1,3 @@
-# run-tests: long, but also in asan-test
 """What disks do: a crash tears files (D8), parts of a directory are lost (D5), the disk is full (K8,
 D7) or read-only. test_damage.py has damage to each file. A node either refuses to start, with one line that names the file or what is
 missing, or serves what is right: every acknowledged write, on every node.

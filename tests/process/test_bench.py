@@ -1,3 +1,4 @@
+# run-tests: long, but also in asan-test
 """synod-bench: its open loop hides no stall, and it shows its progress. scripts/bench runs."""
 
 import contextlib
@@ -153,7 +154,6 @@ def script_with_loads(folder, words, perl):
     return bench.returncode, error
 
 
-@pytest.mark.long
 def test_script_waits_for_a_flood_that_begins_late(tmp_path):
     status, error = script_with_loads(tmp_path, "flood", "sleep 2 if grep /--connections=500/, @ARGV")
     assert status == 0, error
@@ -215,7 +215,6 @@ def test_script_writes_both_tables_of_the_manual_or_neither(tmp_path):
     assert 'lack "failover after `kill -9`" for paxos' in error and texts == originals, error
 
 
-@pytest.mark.long
 def test_summary_measures_every_row_of_the_manual(tmp_path):
     bench = script(tmp_path, "summary --seconds 0.1 --systems paxos")
     bench.communicate()
@@ -241,7 +240,6 @@ def test_script_publishes_only_what_the_rounds_support(tmp_path: Path) -> None:
     assert re.findall(r"Worse than abc: (.*?),", text) == ["puts per second", "CPU per get"], text
 
 
-@pytest.mark.long
 def test_script_prints_all_that_it_has():
     test_script_prints_its_rows("rows keys values nodes clients latency limits --set limits.log_keep_bytes=1MiB "
                                 "--set storage.state_write_buffer_bytes=1MiB",

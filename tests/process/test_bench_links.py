@@ -1,3 +1,4 @@
+# run-tests: long
 """The part of scripts/bench that runs over slow links: it runs, its links are slow, and it judges by the targets."""
 
 import json
@@ -5,8 +6,6 @@ import re
 import subprocess
 import tempfile
 from pathlib import Path
-
-import pytest
 
 from bench_links_report import LinksReport, typical
 from synod_cluster import ROOT, Skip
@@ -34,7 +33,6 @@ def test_burst_takes_at_least_its_time_on_the_wire():
     assert "| 20 Mbit/s, 2 ms | " in tables and " s of 1.6 s" in tables, tables
 
 
-@pytest.mark.long
 def test_every_measure_has_a_row():
     tables, runs = bench("links --links 100:2 --systems multipaxos --seconds 0.1")
     assert runs["sustained: 100 Mbit/s, 2 ms"]["multipaxos"][0]["wire_per_payload"] > 0, runs

@@ -1,10 +1,9 @@
+# run-tests: long
 """scripts/bench-scale, and its load `synod-bench update`."""
 
 import json
 import subprocess
 from pathlib import Path
-
-import pytest
 
 from load import BENCH
 from synod_cluster import PATIENCE, ROOT, Cluster
@@ -30,7 +29,6 @@ def test_a_size_that_does_not_fit_is_refused_before_anything_is_written(tmp_path
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.long
 def test_the_script_times_every_step_and_leaves_no_data(tmp_path):
     done = scale(tmp_path, "--nodes 3 --gigabytes 0.005 --calls 1200")
     assert done.returncode == 0, done

@@ -6,7 +6,6 @@ nodes were killed, so no peer remembers how far it was.
 
     CASE=17 pytest tests/process/test_damage.py -k raft      runs one case of one cluster
 """
-# run-tests: long
 
 import collections
 import os

@@ -1,4 +1,3 @@
-# run-tests: long
 """A node whose log is deleted while it runs (docs/guide/disks.md)."""
 
 import os

@@ -1,4 +1,3 @@
-# run-tests: long
 """Healing and snapshots on a disk that cannot hold two states, and a log on a disk that fills."""
 
 import contextlib

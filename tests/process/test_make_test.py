@@ -1,5 +1,5 @@
 # run-tests: long
-"""`make test` builds only what it runs, and `make test-long` runs the other tests (CONTRIBUTING.md)."""
+"""`make test` builds only what it runs, and each other test has a home (CONTRIBUTING.md)."""
 
 import os
 import re
@@ -24,7 +24,7 @@ def plan(folder: Path, *words: str) -> str:
 
 
 def sources_run_by(commands: str) -> set[str]:
-    (command,) = re.findall(r"^scripts/run-tests .*", commands, re.M)
+    (command,) = re.findall(r"^(?:\w+=\w+ )?(scripts/run-tests .*)", commands, re.M)
     return set(output(*command.split(), "--list").split())
 
 
@@ -54,3 +54,14 @@ def test_quick_and_long_suites_together_run_every_test(tmp_path: Path) -> None:
     patterns = "tests/*/test_*", "tests/fuzz/fuzz_*", "tests/shrunk/*", "lab/faults/*.fault", "scripts/check-*"
     files = {str(path.relative_to(ROOT)) for pattern in patterns for path in Path(ROOT).glob(pattern)}
     assert {file for file in files if not file.startswith("tests/support/")} <= quick | long
+
+
+def test_ci_and_the_release_run_all_of_them_and_ci_those_that_guard_data(tmp_path: Path) -> None:
+    def sources(*targets: str) -> set[str]:
+        return {source for target in targets for source in sources_run_by(plan(tmp_path, target, "SUBMAKE=true"))}
+
+    ci = sources("test", "test-rest", "asan-quick")
+    assert ci | sources("test-release") == sources("test", "test-long")
+    assert not [source for source in ci if source.startswith(("tests/clients/", "tests/pages/"))]
+    names = "bad_disk damage deleted_log old_copy refused_start repair scrub trim upgrade value_files wrong_state"
+    assert {f"tests/process/test_{name}.py" for name in [*names.split(), "etcdctl", "browser"]} <= ci

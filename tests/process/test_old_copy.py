@@ -1,4 +1,3 @@
-# run-tests: long, but also in asan-test
 """An older copy of a node's data directory is put back, or an empty one (D9, D3): the node has
 forgotten what it promised, the others have not, and it stops with one line that says so, as often as
 it is started. With its newest data it comes back.

@@ -1,4 +1,3 @@
-# run-tests: long
 """What a node says about files that it cannot use, and that it leaves them alone."""
 
 import base64

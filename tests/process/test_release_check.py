@@ -1,6 +1,8 @@
 """`make release-check` resumes the parts that have not yet passed on the same code (CONTRIBUTING.md)."""
 
+import json
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -9,7 +11,7 @@ import pytest
 from synod_cluster import ROOT
 
 MAKEFILE = """
-one two fresh-seeds mutants test-long test-changelog:
+one two fresh-seeds mutants other test-release:
 \t@echo ran $@; echo $(FRESH_SEED) >>build/seeds; $(DURING_$@)
 """
 
@@ -59,15 +61,29 @@ def test_a_part_during_which_the_code_changed_does_not_count(tree: Path) -> None
     [("CHANGELOG.md", 3), ("docs/guide/tls.md", 2), ("tests/process/a.py", 1), ("tests/mutants/a", 1), ("kv/a.c", 0)],
 )
 def test_a_change_repeats_only_the_parts_that_read_it(tree: Path, path: str, kept: int) -> None:
-    parts = ["fresh-seeds", "mutants", "test-long", "test-changelog"]
+    parts = ["fresh-seeds", "mutants", "other", "test-release"]
     assert check(tree, *parts) == (0, parts)
     (tree / path).parent.mkdir(parents=True, exist_ok=True)
     (tree / path).touch()
     assert check(tree, *parts) == (0, parts[kept:])
 
 
-def test_the_workflow_has_a_job_for_each_stage_of_ci() -> None:
+def test_ci_keeps_the_names_of_its_stages() -> None:
     done = subprocess.run([f"{ROOT}/.ci/run", "none"], capture_output=True, text=True, check=False)
     assert done.returncode == 2
-    stages = done.stderr.split("the stages are:")[1].split()
-    assert f"stage: [{', '.join(stages)}]" in Path(ROOT, ".github/workflows/ci.yml").read_text()
+    assert set(done.stderr.split("the stages are:")[1].split()) >= {
+        "quick",
+        "libraries",
+        "rest",
+        "long",
+        "asan",
+        "lint",
+    }
+
+
+def test_the_workflow_runs_ci_and_each_part_of_the_release() -> None:
+    workflow = Path(ROOT, ".github/workflows/ci.yml").read_text()
+    parts = re.findall(r"^RELEASE_PARTS := ((?:.*\\\n)*.*)", Path(ROOT, "mk/tests.mk").read_text(), re.M)[0]
+    scheduled = re.findall(r"'schedule' && '(\[.*?\])'", workflow, re.S)[0]
+    assert json.loads(scheduled) == parts.replace("\\", "").split()
+    assert "run: .ci/run\n" in workflow and 'run: make release-check PART="$PART"' in workflow

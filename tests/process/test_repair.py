@@ -1,4 +1,3 @@
-# run-tests: long, but also in asan-test
 """`synod repair` (docs/guide/repair.md). tests/crash/test_repair.c judges the merge."""
 
 import json

@@ -1,4 +1,3 @@
-# run-tests: long
 """D14 on every store: following the advice of `synod repair plan` keeps every acknowledged write that is still
 readable, and never leads in a circle."""
 

@@ -1,4 +1,3 @@
-# run-tests: long, but also in asan-test
 """`synod repair` with nodes whose logs are damaged (D14, docs/guide/repair.md)."""
 
 import shutil

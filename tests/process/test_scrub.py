@@ -1,4 +1,3 @@
-# run-tests: long, but also in asan-test
 """The scrubber finds damage in cold files of running nodes, and none where there is none (docs/guide/disks.md)."""
 
 import glob

@@ -1,4 +1,3 @@
-# run-tests: long, but also in asan-test
 """The quota, disks that fill up, automatic compaction and the first revision (docs/guide/space.md)."""
 
 import contextlib

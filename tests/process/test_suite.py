@@ -134,7 +134,6 @@ def test_wrong_usage_names_the_cause(command, error):
 
 
 @pytest.mark.long
-@pytest.mark.skipif("CI" in os.environ, reason="it takes three minutes for each engine")
 @pytest.mark.parametrize("engine", ["paxos", "multipaxos", "raft"])
 def test_suite_is_green_on_synod(engine):
     expect(sim("suite", "-e", engine, "--trials", 1, "--evidence", Path(ROOT, "build/suite.evidence")), GREEN)

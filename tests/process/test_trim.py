@@ -1,4 +1,3 @@
-# run-tests: long, but also in asan-test
 """One of three nodes is down, and the others are written to as fast as they go. Their logs never
 take more than twice limits.log_keep_bytes, and their memory does not grow with what is written.
 

@@ -2,10 +2,9 @@
 
 Beside the present program there are others, which the test builds below build/upgrade:
 
-    old     each release that tests/upgrade-from names
+    old     each release that tests/upgrade-from names; the cases of all but the last are long
     next    these sources with one more format, in which a delete has a tag that no other knows
 """
-# run-tests: long
 
 import contextlib
 import functools
@@ -31,6 +30,8 @@ NOW = int(re.search(r"define FORMAT_NEWEST (\d+)", Path(ROOT, "base/version.h").
 NEXT = NOW + 1
 KEPT = 500  # log entries; they must outlast a transfer
 WITHOUT_PRIORITIES = "1.0.0"
+*OLDER, LAST = upgrade_sources()
+RELEASES = [*(pytest.param(version, marks=pytest.mark.long) for version in OLDER), LAST]
 LACKED = f"the cluster runs format {NEXT}, and this program supports formats up to {NOW}"
 NEXT_FORMAT = {
     "base/version.h": (r"(define FORMAT_NEWEST) \d+", rf"\1 {NEXT}"),
@@ -122,7 +123,7 @@ def more_writes(c):
     def revision():
         return min(s["header"]["revision"] for s in c.status().values() if s)
     goal = revision() + 100
-    wait_for(lambda: revision() > goal, "more writes at all nodes")
+    wait_for(lambda: revision() > goal, "more writes at all nodes", progress=revision)
 
 
 def install(c, program, *numbers):
@@ -181,7 +182,7 @@ def up_and_back(before, after, engine):
 
 
 @pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
-@pytest.mark.parametrize("version", upgrade_sources())
+@pytest.mark.parametrize("version", RELEASES)
 def test_old_and_present(version, engine):
     up_and_back(old(version), SYNOD, engine)
 
@@ -218,14 +219,17 @@ def priorities_beside_the_old_program(engine):
         assert not any("heal" in c[i].log() or re.search("not decode|malformed", c[i].log()) for i in c.ids)
 
 
+@pytest.mark.long
 def test_priorities_beside_the_old_program_under_raft():
     priorities_beside_the_old_program("raft")
 
 
+@pytest.mark.long
 def test_priorities_beside_the_old_program_under_multipaxos():
     priorities_beside_the_old_program("multipaxos")
 
 
+@pytest.mark.long
 def test_urls_and_peer_certificates_beside_the_old_program():
     def listed(number):
         url = f"http://{c[number].endpoint}/v3/cluster/member/list"
@@ -259,7 +263,7 @@ def test_present_and_next():
 
 
 @pytest.mark.parametrize("log", ["segments", "leveldb"])
-@pytest.mark.parametrize("version", upgrade_sources())
+@pytest.mark.parametrize("version", RELEASES)
 def test_directory_of_the_old_program_still_opens(version, log):
     root = "--user root:pw"
     with cluster(old(version), log=log) as c:
@@ -309,6 +313,7 @@ def is_refused(c, number, text, program=SYNOD):
     assert files(c[number]) == before
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", ["1.0.0", "1.1.0"])
 def test_large_values_leave_leveldb_only_after_the_raise(version):
     def put(key):
@@ -463,6 +468,7 @@ def test_file_of_a_newer_version_is_no_damage():
             is_refused(c, number, f"{path.name} has version 9, and this program reads version 1")
 
 
+@pytest.mark.long
 def test_memory_alarm_among_old_programs_and_through_a_rollback():
     with LimitedCluster({1: 48 * MIB}, nodes=2, sections=STEADY) as c:
         c[1].start()

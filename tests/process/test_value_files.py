@@ -1,4 +1,3 @@
-# run-tests: long
 """Value files in real nodes (docs/internals/storage-format.md)."""
 
 import base64

@@ -1,4 +1,3 @@
-# run-tests: long, but also in asan-test
 """One node has a wrong state on its disk, and a sound log (R5): a majority finds out which one it
 is and goes on; where there is no majority nobody is answered, and nobody stops.
 """
