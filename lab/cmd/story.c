@@ -252,6 +252,12 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
     if (r->skipped[0] != '\0' && story->target->path != NULL && !run_is_void(r)) {
         (void) fprintf(out, "  skipped    %s\n", r->skipped);
     }
+    if (r->undone[0] != '\0' && story->target->path != NULL) {
+        (void) fprintf(out,
+                       "  note       %s;\n"
+                       "             with `scenario 3`, a fault's end undoes only that fault\n",
+                       r->undone);
+    }
     if (r->counts[COUNT_CHANGES] > 0) {
         (void) fprintf(out, "  changes    %" PRIu64 " made, %" PRIu64 " superseded; %s ran last\n",
                        r->counts[COUNT_CHANGES], r->counts[COUNT_SUPERSEDED],

@@ -113,6 +113,7 @@ struct run_result {
     char missed[640]; /* the `expect` lines that the run has missed, and by how much; "": none */
     char unmet[640];  /* the first `require` line that the run has missed, and why; "": none */
     char skipped[96]; /* the first step that acted less often than the script says; "": none */
+    char undone[192]; /* the first fault that the end of another one has undone; "": none */
     uint64_t at_us;   /* of the violation */
     uint64_t seen_us; /* when a client got the wrong answer, which may be earlier; else 0 */
     uint8_t engine;   /* enum engine_id, of the last configuration */
