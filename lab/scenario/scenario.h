@@ -314,7 +314,7 @@ struct scenario_requirement {
  * (sim_space.c), 0 for endless disks; how much free space nodes measure on endless disks, 0 for no
  * measurement; how many bytes each lane of a link queues; whether N1 is checked; for how long at
  * most a node collects inputs before it takes their output, 0 for not at all; whether each node has
- * limits of its own; how full its memory is, and how small its pools are (sim_limits.h). Both
+ * limits of its own; the size of its pools if its memory is nearly full, or 0 (sim_limits.h). Both
  * worlds: whether nodes have `heal: auto`. */
 #define SCENARIO_OPTION_MAP(X)                                                                     \
     SCENARIO_REPLICA_OPTION_MAP(X)                                                                 \
@@ -326,7 +326,6 @@ struct scenario_requirement {
     X(WASTE_CHECK, "waste-check", FLAG, 0, 1, )                                                    \
     X(GROUP_INPUTS, "group-inputs", TIME, 0, SCENARIO_HOUR_US, )                                   \
     X(MIXED_LIMITS, "mixed-limits", FLAG, 0, 1, )                                                  \
-    X(MEMORY_FILL, "memory-fill", COUNT, 0, 100, )                                                 \
     X(MEMORY_POOLS, "memory-pools", BYTES, 0, 1 << 30, )                                           \
     SCENARIO_GRPC_OPTION_MAP(X)                                                                    \
     X(HEAL, "heal", FLAG, 0, 1, )

@@ -364,8 +364,7 @@ TEST(test_process_options_that_no_configuration_has_are_refused)
         bool model = i == OPTION_WIRE || i == OPTION_WATCH_FRAGMENT || i == OPTION_DISK_BUFFER ||
                      i == OPTION_ANSWER_STEP || i == OPTION_DISK_FILL || i == OPTION_DISK_FREE ||
                      i == OPTION_WASTE_CHECK || i == OPTION_GROUP_INPUTS ||
-                     i == OPTION_MIXED_LIMITS || i == OPTION_MEMORY_FILL ||
-                     i == OPTION_MEMORY_POOLS ||
+                     i == OPTION_MIXED_LIMITS || i == OPTION_MEMORY_POOLS ||
                      (i >= OPTION_GRPC && i <= OPTION_HEALTH_CHECK);
         assert_int_equal(process_option_supported((enum scenario_option) i), !model);
     }
