@@ -129,6 +129,15 @@ static int print_scenario(const struct scenario *s, struct buf *error)
     return err == OK ? OK : cmd_wrong(error, "the scenario is too long to be printed");
 }
 
+static int exit_code(const struct scenario *scenario, const struct run_result *result)
+{
+    enum run_outcome outcome = run_outcome(result);
+    if (outcome == OUTCOME_VOID || outcome == OUTCOME_UNDECIDED) {
+        return CMD_USAGE;
+    }
+    return run_as_expected(scenario, result) ? CMD_GREEN : CMD_RED;
+}
+
 static int run_one(const struct cmd_args *args, const struct cmd_target *target, struct run *r,
                    struct buf *error)
 {
@@ -181,10 +190,7 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
         if (result.evidence[0] != '\0') {
             (void) printf("evidence: %s\n", result.evidence);
         }
-        err = run_is_void(&result)                  ? CMD_USAGE
-              : run_is_undecided(&result)           ? CMD_USAGE
-              : run_as_expected(&scenario, &result) ? CMD_GREEN
-                                                    : CMD_RED;
+        err = exit_code(&scenario, &result);
     }
 out:
     if (r->measured != NULL) {

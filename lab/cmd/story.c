@@ -85,7 +85,7 @@ static void print_leaders(const struct story *story, const struct run_result *r,
 static void print_downtime(const struct story *story, const struct run_result *r, FILE *out)
 {
     char total[REPORT_TIME_MAX] = "none";
-    if (story->measured == NULL || !story->measured->done) {
+    if (story->measured == NULL || story->measured->outcome == OUTCOME_SKIPPED) {
         return;
     }
     if (story->measured->values[MEASURE_DOWN] > 0) {
@@ -201,26 +201,39 @@ static void print_counts(const struct run_result *r, FILE *out)
     }
 }
 
+/* These are the words for a run that is not as its script expects. */
+static const struct {
+    const char *verdict;
+    const char *summary;
+} UNEXPECTED[RUN_OUTCOMES] = {
+    [OUTCOME_GREEN] = {"RED  ", NULL}, /* Only a control is wrong when it is green. */
+    [OUTCOME_VOID] = {"VOID ", "the script's requirements were not met"},
+    [OUTCOME_MISSED] = {"RED  ", "safe, but an expectation was missed"},
+    [OUTCOME_UNDECIDED] = {"VOID ", RUN_UNDECIDED_TEXT},
+    [OUTCOME_STUCK] = {"RED  ", "a property was violated"},
+    [OUTCOME_VIOLATED] = {"RED  ", "a property was violated"},
+};
+
 static const char *summary(const struct scenario *s, const struct run_result *r)
 {
-    bool checked = r->counts[COUNT_UNDECIDED] == 0;
+    enum run_outcome outcome = run_outcome(r);
     if (run_as_expected(s, r)) {
         return r->red ? "red, as it should be" : "every check passed";
     }
-    return run_is_void(r)              ? "the script's requirements were not met"
-           : run_is_undecided(r)       ? RUN_UNDECIDED_TEXT
-           : s->expect_red             ? "it was expected to violate a property"
-           : r->only_missed && checked ? "safe, but an expectation was missed"
-           : r->only_missed            ? "an expectation was missed"
-                                       : "a property was violated";
+    if (s->expect_red && (outcome == OUTCOME_GREEN || r->red)) {
+        return "it was expected to violate a property";
+    }
+    if (outcome == OUTCOME_MISSED && r->counts[COUNT_UNDECIDED] > 0) {
+        return "an expectation was missed";
+    }
+    return UNEXPECTED[outcome].summary;
 }
 
 void story_print(const struct story *story, const struct run_result *r, FILE *out)
 {
     const struct scenario *s = story->scenario;
     bool good = run_as_expected(s, r);
-    bool no_verdict = run_is_void(r) || run_is_undecided(r);
-    const char *verdict = good ? "green" : no_verdict ? "VOID " : "RED  ";
+    const char *verdict = good ? "green" : UNEXPECTED[run_outcome(r)].verdict;
     char name[CMD_NAME_MAX];
     char took[REPORT_TIME_MAX];
     cmd_target_name(story->target, name);

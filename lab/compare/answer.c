@@ -29,16 +29,16 @@ struct safety {
 
 static void add_trial(struct safety *s, const struct measured *m)
 {
-    bool unlinearizable = m->red && strcmp(m->property, "K1") == 0;
-    if (!m->done || (m->red && !unlinearizable && !m->only_missed && !m->only_stuck)) {
+    bool unlinearizable = m->outcome == OUTCOME_VIOLATED && strcmp(m->property, "K1") == 0;
+    if (m->outcome >= OUTCOME_VIOLATED && !unlinearizable) {
         s->failed++;
-    } else if (m->is_void || m->undecided) {
+    } else if (m->outcome == OUTCOME_VOID || m->undecided) {
         s->unchecked++;
-    } else if (m->only_stuck) {
+    } else if (m->outcome == OUTCOME_STUCK) {
         s->stuck++;
     } else {
         s->checked++;
-        s->missed += m->only_missed;
+        s->missed += m->outcome == OUTCOME_MISSED;
         s->unlinearizable += unlinearizable;
         s->writes += (double) m->writes;
         s->reads += (double) m->reads;
@@ -54,7 +54,7 @@ static struct safety safety_of(const struct comparison *c)
         const struct compare_cell *cell = &c->cells[i];
         for (uint32_t t = 0; t < c->options->run.trials; t++) {
             const struct measured *m = compare_trial(c, cell, t);
-            if (!cell->script->scenario.expect_red && !m->skipped && (m->done || !c->stopped)) {
+            if (!cell->script->scenario.expect_red && m->outcome != OUTCOME_SKIPPED) {
                 add_trial(&s, m);
             }
         }

@@ -57,7 +57,7 @@ static void run(const void *input, struct outcome *o)
     const struct engine_ops *only = i->script->scenario.engine;
     struct scenario scenario;
     if (only != NULL && only != i->engine) {
-        m->skipped = true;
+        m->outcome = OUTCOME_SKIPPED;
         (void) snprintf(m->text, sizeof m->text, "the script is for %s", engine_name(only));
         return;
     }
@@ -72,11 +72,11 @@ static void run(const void *input, struct outcome *o)
     } else {
         compare_trial_sim(&scenario, m);
     }
-    if (i->options->classic && m->only_missed && !scenario.expect_red) {
-        m->red = m->only_missed = false;
+    if (i->options->classic && m->outcome == OUTCOME_MISSED && !scenario.expect_red) {
+        m->outcome = m->undecided ? OUTCOME_UNDECIDED : OUTCOME_GREEN;
         m->property[0] = '\0';
     }
-    if (m->done && !m->skipped && !m->is_void) {
+    if (outcome_is_measured(m->outcome)) {
         set_values(m, o->values);
     }
     scenario_release(&scenario);
@@ -104,10 +104,20 @@ static const struct experiment_kind kind = {
 };
 STATIC_ASSERT(sizeof(struct measured) % sizeof(double) == 0, "outcomes lie one after another");
 
-/* A void trial must not hide a slow one, and neither must hide a violation. */
-static int gravity(const struct measured *m)
+static void count_trial(struct compare_cell *cell, const struct measured *m)
 {
-    return m->is_void ? 0 : m->only_missed ? 1 : m->only_stuck || (m->undecided && !m->red) ? 2 : 3;
+    cell->count++;
+    cell->red += outcome_is_red(m->outcome);
+    cell->undecided += m->undecided;
+    cell->missed += m->outcome == OUTCOME_MISSED && !m->undecided;
+    cell->estimated += m->estimated;
+    cell->probed += m->probed;
+    cell->stranded += m->stranded;
+    cell->voids += m->outcome == OUTCOME_VOID;
+    cell->missing += m->missing;
+    if (m->missing && cell->first_missing == NULL) {
+        cell->first_missing = m;
+    }
 }
 
 static void survey(const struct comparison *c, struct compare_cell *cell)
@@ -115,32 +125,25 @@ static void survey(const struct comparison *c, struct compare_cell *cell)
     const struct scenario *scenario = &cell->script->scenario;
     const struct input input = {c->options, cell->script, cell->engine};
     for (uint32_t i = 0; i < c->options->run.trials; i++) {
-        struct measured *m = experiment_outcome(&c->e, cell->first + i)->more;
+        const struct outcome *trial = experiment_outcome(&c->e, cell->first + i);
+        struct measured *m = trial->more;
         m->seed = seed_of(&input, i); /* also where the process died before it could say */
-        if (m->skipped || (!m->done && c->stopped)) {
-            cell->skipped++; /* an interruption is not the trial's fault */
-            cell->why_skipped = m->skipped ? m->text : "interrupted";
+        if (!trial->done) {
+            m->outcome = c->stopped ? OUTCOME_SKIPPED : OUTCOME_DIED;
+        }
+        if (m->outcome == OUTCOME_SKIPPED) {
+            cell->skipped++;
+            cell->why_skipped = trial->done ? m->text : "interrupted";
             continue;
         }
-        if (!m->done) {
+        if (m->outcome == OUTCOME_DIED) {
             cell->broken++;
         } else {
-            cell->count++;
-            cell->red += m->red;
-            cell->undecided += m->undecided;
-            cell->missed += m->only_missed && !m->undecided;
-            cell->estimated += m->estimated;
-            cell->probed += m->probed;
-            cell->stranded += m->stranded;
-            cell->voids += m->is_void;
-            cell->missing += m->missing;
-            if (m->missing && cell->first_missing == NULL) {
-                cell->first_missing = m;
-            }
+            count_trial(cell, m);
         }
-        if (!m->done || !compare_expected(scenario, m)) {
+        if (!outcome_is_expected(scenario, m->outcome, m->property)) {
             cell->wrong++;
-            if (cell->first_wrong == NULL || gravity(m) > gravity(cell->first_wrong)) {
+            if (cell->first_wrong == NULL || m->outcome > cell->first_wrong->outcome) {
                 cell->first_wrong = m;
             }
         }
@@ -223,16 +226,15 @@ const char *compare_measure_title(const struct comparison *c, uint32_t script, u
     return measure_title(measure);
 }
 
-bool compare_expected(const struct scenario *scenario, const struct measured *m)
+const char *compare_outcome_word(enum run_outcome outcome)
 {
-    if (m->is_void) {
-        return false;
-    }
-    if (!scenario->expect_red) {
-        return !m->red && !m->undecided;
-    }
-    return m->red && (scenario->expect_property[0] == '\0' ||
-                      strcmp(scenario->expect_property, m->property) == 0);
+    static const char *const words[RUN_OUTCOMES] = {
+        [OUTCOME_SKIPPED] = "skipped",     [OUTCOME_GREEN] = "green",
+        [OUTCOME_VOID] = "void",           [OUTCOME_MISSED] = "red",
+        [OUTCOME_UNDECIDED] = "undecided", [OUTCOME_STUCK] = "red",
+        [OUTCOME_VIOLATED] = "red",        [OUTCOME_DIED] = "died",
+    };
+    return words[outcome];
 }
 
 void compare_verdict(const struct compare_cell *cell, char text[COMPARE_VERDICT_MAX],
@@ -254,14 +256,13 @@ void compare_verdict(const struct compare_cell *cell, char text[COMPARE_VERDICT_
                             cell->missing, cell->first_missing->missing_step);
         }
     } else {
-        uint32_t also_void = wrong->is_void ? 0 : cell->voids;
+        uint32_t also_void = wrong->outcome == OUTCOME_VOID ? 0 : cell->voids;
+        const char *word = compare_outcome_word(wrong->outcome);
+        if (wrong->outcome == OUTCOME_GREEN || outcome_is_red(wrong->outcome)) {
+            word = control ? "not red as expected" : "RED";
+        }
         *ret_tone = TONE_BAD;
-        (void) snprintf(text, COMPARE_VERDICT_MAX, "%s %u/%u (%s%sseed %" PRIu64 ")",
-                        !wrong->done                      ? "died"
-                        : wrong->is_void                  ? "void"
-                        : wrong->undecided && !wrong->red ? "undecided"
-                        : control                         ? "not red as expected"
-                                                          : "RED",
+        (void) snprintf(text, COMPARE_VERDICT_MAX, "%s %u/%u (%s%sseed %" PRIu64 ")", word,
                         cell->wrong - also_void, trials, wrong->property,
                         wrong->property[0] == '\0' ? "" : ", ", wrong->seed);
         if (also_void > 0) {

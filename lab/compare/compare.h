@@ -49,7 +49,7 @@ struct compare_cell {
     uint32_t skipped;
     uint32_t broken; /* the process of the trial died, or there was no trial */
     uint32_t red;
-    uint32_t wrong; /* not as the script expects, see compare_expected; broken ones too */
+    uint32_t wrong; /* not as the script expects, see outcome_is_expected; broken ones too */
     uint32_t undecided;
     uint32_t missed; /* trials that are red for an `expect` line alone; their numbers count */
     uint32_t estimated, probed, stranded; /* trials of which struct measured says so */
@@ -84,10 +84,6 @@ const struct measured *compare_trial(const struct comparison *c, const struct co
 /* Returns the mean of the trials, or NAN if one of them has no value. */
 double compare_mean(const struct comparison *c, const struct compare_cell *cell, uint32_t measure);
 
-/* Is this what the script expects: green, or red by that property? What the checker could not
- * decide is neither, and a void run is never expected. */
-bool compare_expected(const struct scenario *scenario, const struct measured *m);
-
 /* One trial in this process, in the simulator; seed and engine are those of the scenario. */
 void compare_trial_sim(const struct scenario *scenario, struct measured *ret_measured);
 /* The same on processes. What cannot be done here is a skipped trial, what fails a void one. The
@@ -98,6 +94,9 @@ void compare_trial_real(const struct scenario *scenario, const struct compare_op
 /* Returns whether real processes will skip a script on an engine, and adds the reason to `why`. */
 bool compare_skips(const struct compare_options *o, const struct compare_script *script,
                    const struct engine_ops *engine, struct buf *why);
+
+/* Returns the verdict of one trial, as the CSV has it. */
+const char *compare_outcome_word(enum run_outcome outcome);
 
 /* "green 20/20", "red 1/20 (R9)", "red as expected 20/20", "skipped: why". */
 enum { COMPARE_VERDICT_MAX = 192 };

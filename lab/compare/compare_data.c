@@ -59,8 +59,8 @@ static void put_measure(struct json *j, const struct comparison *c, const struct
     json_begin_array(j, "samples");
     for (uint32_t i = 0; i < c->options->run.trials; i++) {
         const struct measured *m = compare_trial(c, cell, i);
-        if (m->done && !m->skipped) {
-            json_double(j, NULL, m->is_void ? NAN : m->values[measure]);
+        if (m->outcome != OUTCOME_SKIPPED && m->outcome != OUTCOME_DIED) {
+            json_double(j, NULL, m->outcome == OUTCOME_VOID ? NAN : m->values[measure]);
         }
     }
     json_end_array(j);
@@ -76,7 +76,7 @@ static const struct measured *representative(const struct comparison *c,
                                      (struct number){.measure = MEASURE_GAP});
     for (uint32_t i = 0; i < c->options->run.trials; i++) {
         const struct measured *m = compare_trial(c, cell, i);
-        if (m->done && !m->skipped && !m->is_void &&
+        if (outcome_is_measured(m->outcome) &&
             (best == NULL ||
              fabs(m->values[MEASURE_GAP] - median) < fabs(best->values[MEASURE_GAP] - median))) {
             best = m;
@@ -148,7 +148,7 @@ static void put_run(struct json *j, const struct comparison *c, const struct com
     put_text(j, "property", m->property);
     put_text(j, "text", m->text);
     put_command(j, compare_trial_command(c->options, cell->script, cell->engine, m->seed));
-    if (drawn && m->done && !c->options->run.real) {
+    if (drawn && m->outcome != OUTCOME_DIED && !c->options->run.real) {
         put_diagram(j, cell, m->seed);
     }
 }
@@ -199,12 +199,12 @@ static void put_while_serving(struct json *j, const struct comparison *c,
                               const struct compare_cell *cell)
 {
     const struct measured *m = compare_trial(c, cell, 0);
-    if (!m->done || m->skipped) {
+    if (m->outcome == OUTCOME_SKIPPED || m->outcome == OUTCOME_DIED) {
         return;
     }
     json_begin_object(j, "while_serving");
     put_run(j, c, cell, m, false);
-    json_bool(j, "red", m->red);
+    json_bool(j, "red", outcome_is_red(m->outcome));
     json_u64(j, "clients", cell->script->scenario.clients);
     json_u64(j, "election_us", cell->script->scenario.options[OPTION_ELECTION]);
     json_u64(j, "step_us", m->bucket_us);
@@ -311,29 +311,24 @@ static void csv_text(const char *text, FILE *out)
 static void csv_trial(const struct comparison *c, const struct compare_cell *cell,
                       const struct measured *m, FILE *out)
 {
-    bool skipped = m->skipped || (!m->done && c->stopped);
-    const char *verdict = skipped        ? "skipped"
-                          : !m->done     ? "died"
-                          : m->red       ? "red"
-                          : m->is_void   ? "void"
-                          : m->undecided ? "undecided"
-                                         : "green";
-    bool expected = m->done && compare_expected(&cell->script->scenario, m);
+    bool skipped = m->outcome == OUTCOME_SKIPPED;
+    bool ended = !skipped && m->outcome != OUTCOME_DIED;
+    bool expected = outcome_is_expected(&cell->script->scenario, m->outcome, m->property);
     csv_text(cell->script->name, out);
     (void) fprintf(out, ",%s,%s,%" PRIu64 ",%s,%s,%s",
                    engine_name(cell->engine), c->options->run.real ? "processes" : "simulator",
-                   m->seed, verdict, m->property,
+                   m->seed, compare_outcome_word(m->outcome), m->property,
                    skipped    ? ""
                    : expected ? "yes"
                               : "no");
     for (uint32_t i = 0; i < MEASURES; i++) {
-        double value = m->done && !m->skipped && !m->is_void ? m->values[i] : NAN;
+        double value = outcome_is_measured(m->outcome) ? m->values[i] : NAN;
         (void) fputc(',', out);
         if (!isnan(value)) {
             (void) fprintf(out, "%.9g", value);
         }
         if (i == MEASURE_SLOW) {
-            (void) fprintf(out, ",%s", !m->done || skipped ? "" : m->estimated ? "yes" : "no");
+            (void) fprintf(out, ",%s", !ended ? "" : m->estimated ? "yes" : "no");
         }
     }
     (void) fputs("\r\n", out);

@@ -219,6 +219,16 @@ void compare_overview(const struct comparison *c, struct table *t)
 
 /* ---- The terminal ---- */
 
+static const char *why_wrong(const struct measured *m)
+{
+    static const char *const texts[RUN_OUTCOMES] = {
+        [OUTCOME_GREEN] = "expected red, came out green",
+        [OUTCOME_UNDECIDED] = RUN_UNDECIDED_TEXT,
+        [OUTCOME_DIED] = "the run crashed or timed out",
+    };
+    return texts[m->outcome] != NULL ? texts[m->outcome] : m->text;
+}
+
 static void print_reds(const struct comparison *c, FILE *out)
 {
     for (uint32_t i = 0; i < c->options->scripts_count * c->options->engines_count; i++) {
@@ -229,12 +239,8 @@ static void print_reds(const struct comparison *c, FILE *out)
         }
         char *command = compare_trial_command(c->options, cell->script, cell->engine, m->seed);
         (void) fprintf(out, "\n%s on %s: %s ", cell->script->name, engine_name(cell->engine),
-                       m->is_void ? "VOID" : m->property);
-        violation_print(!m->done                  ? "the run crashed or timed out"
-                        : !m->red && m->undecided ? RUN_UNDECIDED_TEXT
-                        : !m->red && !m->is_void  ? "expected red, came out green"
-                                                  : m->text,
-                        2, out);
+                       m->outcome == OUTCOME_VOID ? "VOID" : m->property);
+        violation_print(why_wrong(m), 2, out);
         (void) fprintf(out, "  %s\n", command);
         free(command);
         for (uint32_t k = 0; k < c->options->run.trials; k++) {

@@ -17,7 +17,7 @@ void compare_trial_sim(const struct scenario *scenario, struct measured *ret_mea
 {
     const char *refusal = sim_refusal(scenario);
     if (refusal != NULL) {
-        ret_measured->skipped = true;
+        ret_measured->outcome = OUTCOME_SKIPPED;
         (void) snprintf(ret_measured->text, sizeof ret_measured->text, "%s", refusal);
         return;
     }

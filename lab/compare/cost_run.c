@@ -180,7 +180,7 @@ static void run_load(const struct cost *c, const struct scenario *s, struct outc
     if (m->evidence[0] != '\0') {
         (void) fprintf(stderr, "evidence: %s\n", m->evidence);
     }
-    if (m->red || m->skipped || m->is_void) {
+    if (outcome_is_red(m->outcome) || !outcome_is_measured(m->outcome)) {
         (void) snprintf(o->failure, sizeof o->failure, "%s %.120s", m->property, m->text);
     }
     o->values[COST_RATE] = m->values[MEASURE_THROUGHPUT];

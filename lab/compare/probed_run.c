@@ -21,12 +21,6 @@ struct scenario probed_scenario(const struct scenario *s)
     return probed;
 }
 
-/* Returns how bad a verdict is, where 0 is green or void. */
-static int gravity(const struct run_result *r)
-{
-    return !r->red ? 0 : r->only_missed ? 1 : r->only_stuck ? 2 : 3;
-}
-
 /* Probes can change which steps act, and whether the script's requirements are met. */
 static bool had_same_faults(const struct run_result *first, const struct run_result *second)
 {
@@ -37,7 +31,10 @@ static void combine(struct record *first, struct record *second, struct measured
 {
     static const enum measure taken[] = {MEASURE_DOWN, MEASURE_WINDOWS, MEASURE_DETECT,
                                          MEASURE_ELECT, MEASURE_FIRST_COMMIT};
-    if (gravity(&second->result) > gravity(&first->result)) {
+    bool fails_worse = second->result.red &&
+                       (!first->result.red ||
+                        run_outcome(&second->result) > run_outcome(&first->result));
+    if (fails_worse) {
         first->result = second->result;
         (void) snprintf(first->result.text, sizeof first->result.text,
                         "with `probes on` in the line `clients`: %.720s", second->result.text);
@@ -62,7 +59,7 @@ void probed_measure(struct record *first, struct measured *ret_measured)
 {
     const struct scenario probed = probed_scenario(first->scenario);
     if (probed.probes == first->scenario->probes ||
-        (run_is_violated(&first->result) && !first->result.only_stuck)) {
+        run_outcome(&first->result) == OUTCOME_VIOLATED) {
         measure_record(first, ret_measured);
     } else if (downtime_measure(first).longest_gap_us <= probed.options[OPTION_HEARTBEAT] / 2) {
         measure_record(first, ret_measured);

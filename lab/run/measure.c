@@ -420,17 +420,14 @@ static double known(const struct record *r, uint64_t count)
 void measure_record(const struct record *r, struct measured *m)
 {
     memset(m, 0, sizeof *m);
-    m->skipped = r->skipped;
-    m->red = r->result.red;
-    m->only_missed = r->result.only_missed;
-    m->only_stuck = r->result.only_stuck;
+    m->outcome = r->skipped ? OUTCOME_SKIPPED : run_outcome(&r->result);
     m->stranded = r->result.stranded;
     m->probed = r->result.probes > 0;
-    m->is_void = run_is_void(&r->result);
     m->undecided = r->result.counts[COUNT_UNDECIDED] > 0;
     m->seed = r->scenario->seed;
     (void) snprintf(m->property, sizeof m->property, "%s", r->result.property);
-    (void) snprintf(m->text, sizeof m->text, "%s", m->is_void ? r->result.unmet : r->result.text);
+    (void) snprintf(m->text, sizeof m->text, "%s",
+                    m->outcome == OUTCOME_VOID ? r->result.unmet : r->result.text);
     if (run_is_violated(&r->result) && r->result.missed[0] != '\0') {
         size_t used = strlen(m->text);
         (void) snprintf(m->text + used, sizeof m->text - used, " The run also missed %s",
@@ -463,10 +460,9 @@ void measure_record(const struct record *r, struct measured *m)
     m->values[MEASURE_DUPLICATED] = known(r, loss_duplicated(r->history));
     find_costs(r, m);
     measure_sites(r, m->sites);
-    if (!run_is_violated(&r->result) && !r->skipped && !m->is_void) {
+    if (!run_is_violated(&r->result) && outcome_is_measured(m->outcome)) {
         (void) snprintf(m->missing_step, sizeof m->missing_step, "%s",
                         m->values[MEASURE_OK] == 0 ? "an answered operation" : r->result.skipped);
         m->missing = m->missing_step[0] != '\0';
     }
-    m->done = true;
 }

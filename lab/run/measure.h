@@ -37,6 +37,7 @@
 #define SYNOD_LAB_RUN_MEASURE_H
 
 #include "lab/run/measure_site.h"
+#include "lab/run/outcome.h"
 #include "lab/run/record.h"
 
 /* X(name, word, title, unit): unit COUNT, TIME (microseconds), RATE (a second). A commit is a slot
@@ -109,14 +110,11 @@ struct measured_spread {
 
 /* Plain data: may lie in memory that processes share. */
 struct measured {
-    bool done; /* false: the run died before it was measured */
-    bool skipped;
-    bool red;
-    bool only_missed, only_stuck, stranded; /* see struct run_result */
-    bool estimated;                         /* no probes have measured its downtime */
-    bool probed;                            /* probes may have affected its other numbers */
-    bool undecided;
-    bool is_void; /* it missed a `require` line, which `text` names; its numbers do not count */
+    enum run_outcome outcome; /* `text` says why a run is skipped, void or red. */
+    bool undecided;           /* The checker gave up, which other outcomes can hide. */
+    bool stranded;            /* see struct run_result */
+    bool estimated;           /* no probes have measured its downtime */
+    bool probed;              /* probes may have affected its other numbers */
     /* A step has not acted (run_effect.h), or no client was answered. Such a run proves less than
      * its script says. Nothing is asked of a run that was skipped or ended red. */
     bool missing;

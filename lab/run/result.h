@@ -190,8 +190,7 @@ struct run_hooks {
     void *steer_ctx;
 };
 
-/* Is this what the scenario expects? A control (`expect red`) must be red, and by the property it
- * names, if it names one; everything else must not. No run may be void or undecided. */
+/* Applies outcome_is_expected (outcome.h) to a result. */
 bool run_as_expected(const struct scenario *scenario, const struct run_result *result);
 
 #endif

@@ -19,16 +19,6 @@ const char *run_count_text(uint32_t count)
     return count < ARRAY_SIZE(texts) ? texts[count] : "unknown";
 }
 
-bool run_as_expected(const struct scenario *scenario, const struct run_result *result)
-{
-    if (!scenario->expect_red || !result->red) {
-        return scenario->expect_red == result->red && !run_is_void(result) &&
-               !run_is_undecided(result);
-    }
-    return scenario->expect_property[0] == '\0' ||
-           strcmp(scenario->expect_property, result->property) == 0;
-}
-
 /* Time. */
 
 const char *run_phase_name(const struct run *r)

@@ -100,7 +100,7 @@ static struct measured *measure(struct record *r)
     static struct measured m;
     measure_record(r, &m);
     record_release(r);
-    assert_true(m.done);
+    assert_int_not_equal(m.outcome, OUTCOME_SKIPPED);
     return &m;
 }
 
@@ -405,7 +405,7 @@ TEST(test_measure_down_time_is_the_same_at_any_rate)
                             rate, cases[i].fault);
             assert_int_equal(scenario_parse(bytes_str(text), &s, NULL), OK);
             compare_trial_sim(&s, &m);
-            assert_false(m.red);
+            assert_false(outcome_is_red(m.outcome));
             assert_in_range(m.values[MEASURE_DOWN], cases[i].least_ms * MS, cases[i].most_ms * MS);
             scenario_release(&s);
         }
@@ -497,7 +497,7 @@ TEST(test_measure_retries_of_the_harness_are_neither_latency_nor_failures)
     struct scenario s;
     assert_int_equal(scenario_parse(bytes_str(text), &s, NULL), OK);
     compare_trial_sim(&s, &m);
-    assert_false(m.red);
+    assert_false(outcome_is_red(m.outcome));
     assert_true(m.values[MEASURE_CONFLICTS] > 5 * m.values[MEASURE_OK]);
     assert_near(m.values[MEASURE_FAILED] + m.values[MEASURE_UNKNOWN], 0);
     assert_true(m.values[MEASURE_APPEND_P50] >= 10.0 * MS);
