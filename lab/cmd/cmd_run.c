@@ -274,7 +274,11 @@ static int run(const struct cmd_args *args, struct buf *error)
         }
     }
     if (result == OK) {
+        const struct cmd_target asked = target;
         result = run_engines(args, &target, &r, error);
+        if (result == CMD_GREEN && !cmd_given(args, "quiet") && !cmd_given(args, "print")) {
+            story_print_next(&asked, stdout);
+        }
     }
     for (struct output *o = outputs; o < outputs + 2; o++) {
         if (o->file != NULL && (fclose(o->file) != 0 || o->error != 0) && result >= 0) {

@@ -27,6 +27,9 @@ struct story {
 /* story.c. The first word is green or RED, by run_as_expected. */
 void story_print(const struct story *story, const struct run_result *result, FILE *out);
 
+/* Prints the line that tells how to search further after a green run. */
+void story_print_next(const struct cmd_target *target, FILE *out);
+
 /* "1h02m", "3m05s", "12.5s", "340ms": real or virtual time, short. */
 enum { REPORT_TIME_MAX = 32 };
 void report_time(uint64_t us, char text[REPORT_TIME_MAX]);

@@ -2,6 +2,7 @@
  * story.c - one run in a few lines: see report.h.
  */
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -68,10 +69,38 @@ static void print_broken(const struct run_result *r, FILE *out)
     (void) fprintf(out, "%s\n", column == begin ? "nothing" : "");
 }
 
+/* Returns whether probes have measured the pauses and the downtime. */
+static bool has_probes(const struct story *story)
+{
+    const struct measured *m = story->measured;
+    return m != NULL && m->outcome != OUTCOME_SKIPPED && !isnan(m->values[MEASURE_PAUSE]);
+}
+
+/* Returns whether the report gives the gap that `expect available` has judged as the cluster's
+ * pause. The probes of a second run measure it more closely, but must not contradict the verdict.
+ */
+static bool pause_is_judged(const struct story *story, const struct run_result *r)
+{
+    if (r->judged_gap_us == 0) {
+        return false;
+    }
+    uint64_t limit_us = scenario_available_us(story->scenario);
+    return !has_probes(story) || r->judged_gap_us > limit_us ||
+           story->measured->values[MEASURE_PAUSE] > (double) limit_us;
+}
+
+static uint64_t pause_us(const struct story *story, const struct run_result *r)
+{
+    if (pause_is_judged(story, r)) {
+        return r->judged_gap_us;
+    }
+    return has_probes(story) ? (uint64_t) story->measured->values[MEASURE_PAUSE] : r->gap_us;
+}
+
 static void print_leaders(const struct story *story, const struct run_result *r, FILE *out)
 {
     char gap[REPORT_TIME_MAX];
-    report_time(r->gap_us, gap);
+    report_time(pause_us(story, r), gap);
     if (!engine_has_leader(story->scenario->engine) && r->counts[COUNT_LEADERS] == 0) {
         (void) fprintf(out, "  leaders    none needed");
     } else {
@@ -80,6 +109,10 @@ static void print_leaders(const struct story *story, const struct run_result *r,
     }
     (void) fprintf(out, "; longest time without an answered write: %s\n",
                    r->counts[COUNT_WRITES_OK] == 0 ? "always" : gap);
+    if (!has_probes(story) && story->target->path != NULL) {
+        (void) fprintf(out, "             without probes, that includes clients that were idle or "
+                            "cut off\n");
+    }
 }
 
 static void print_downtime(const struct story *story, const struct run_result *r, FILE *out)
@@ -97,20 +130,24 @@ static void print_downtime(const struct story *story, const struct run_result *r
                        ? "measured with probes, which may have slowed the clients"
                        : "measured with probes");
     const struct scenario *s = story->scenario;
-    if (!r->red && !story->measured->estimated && s->probes == SWITCH_UNSAID &&
-        scenario_available_us(s) != 0 &&
-        story->measured->values[MEASURE_DOWN] > (double) scenario_available_us(s)) {
-        (void) fprintf(out, "             it is the total of a second run; `expect available` "
-                            "limits each gap of the first\n");
+    double down_us = story->measured->values[MEASURE_DOWN];
+    bool disagrees = pause_is_judged(story, r) || down_us > (double) pause_us(story, r);
+    if (has_probes(story) && disagrees) {
+        bool second_run = s->probes == SWITCH_UNSAID;
+        bool explains_limit = second_run && r->judged_gap_us != 0;
+        (void) fprintf(out, "             it is the total of %s%s\n",
+                       second_run ? "a second run" : "the times in which no node answered",
+                       explains_limit ? "; `expect available` limits each gap of the first" : "");
     }
     if (s->steps_count > 0 && s->steps[0].at_us < scenario_warm_up_us(s)) {
         report_time(scenario_warm_up_us(s), total);
-        (void) fprintf(out, "             it leaves out the warm-up, which ends at %s\n", total);
+        (void) fprintf(out, "             the measurement leaves out the warm-up, which ends at %s\n", total);
     }
     if (r->stranded) {
         (void) fprintf(out,
                        "  note       clients spent most of a fault waiting at an unreachable node;"
-                       "\n             try %s in the line `clients`\n",
+                       "\n             %s in the line `clients` moves them on, but can hide"
+                       "\n             that node's stale reads, or that it never recovers\n",
                        story->scenario->sticky >= SWITCH_ON ? "a shorter `timeout`"
                                                             : "`sticky on`");
     }
@@ -271,6 +308,12 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
                        "             with `scenario 3`, a fault's end undoes only that fault\n",
                        r->undone);
     }
+    if (r->refused[0] != '\0' && story->target->path != NULL) {
+        (void) fprintf(out, "  skipped    %s\n", r->refused);
+    }
+    if (r->unanswered && !run_is_void(r)) {
+        (void) fprintf(out, "  note       %s, so the run checked little\n", RUN_UNANSWERED_TEXT);
+    }
     if (r->counts[COUNT_CHANGES] > 0) {
         (void) fprintf(out, "  changes    %" PRIu64 " made, %" PRIu64 " superseded; %s ran last\n",
                        r->counts[COUNT_CHANGES], r->counts[COUNT_SUPERSEDED],
@@ -301,4 +344,26 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
         print_command(story, story->real ? "see it simulated: " : "see it: ", "show",
                       " --html run.html", out);
     }
+}
+
+void story_print_next(const struct cmd_target *target, FILE *out)
+{
+    (void) fprintf(out, "one seed proves little; try more: %s ", cmd_program());
+    if (target->path == NULL) {
+        (void) fputs("sweep", out);
+    } else {
+        (void) fputs(target->real ? "compare --real " : "compare ", out);
+        cmd_print_word(target->path, out);
+    }
+    if (target->engine != NULL) {
+        (void) fprintf(out, " --engine %s", engine_name(target->engine));
+    }
+    if (target->etcd != NULL) {
+        (void) fputs(" --etcd ", out);
+        cmd_print_word(target->etcd, out);
+    }
+    if (target->path != NULL && target->swarm.nodes != 0) {
+        (void) fprintf(out, " --nodes %u", target->swarm.nodes);
+    }
+    (void) fputc('\n', out);
 }

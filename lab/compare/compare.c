@@ -76,6 +76,12 @@ static void run(const void *input, struct outcome *o)
         m->outcome = m->undecided ? OUTCOME_UNDECIDED : OUTCOME_GREEN;
         m->property[0] = '\0';
     }
+    /* Such a trial has nothing to compare, except that an outage is a classic engine's result. */
+    if (m->outcome == OUTCOME_GREEN && m->unanswered && !i->options->classic) {
+        m->outcome = OUTCOME_VOID;
+        m->missing = false;
+        (void) snprintf(m->text, sizeof m->text, RUN_UNANSWERED_TEXT);
+    }
     if (outcome_is_measured(m->outcome)) {
         set_values(m, o->values);
     }
@@ -252,8 +258,9 @@ void compare_verdict(const struct compare_cell *cell, char text[COMPARE_VERDICT_
                             control ? "red as expected" : "green", trials, trials);
         if (cell->missing > 0) {
             *ret_tone = TONE_WARN;
-            (void) snprintf(text + used, COMPARE_VERDICT_MAX - (size_t) used, "; in %u never: %s",
-                            cell->missing, cell->first_missing->missing_step);
+            (void) snprintf(text + used, COMPARE_VERDICT_MAX - (size_t) used, "; in %u%s %s",
+                            cell->missing, cell->first_missing->refused ? "," : " never:",
+                            cell->first_missing->missing_step);
         }
     } else {
         uint32_t also_void = wrong->outcome == OUTCOME_VOID ? 0 : cell->voids;

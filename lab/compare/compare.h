@@ -99,7 +99,7 @@ bool compare_skips(const struct compare_options *o, const struct compare_script 
 const char *compare_outcome_word(enum run_outcome outcome);
 
 /* "green 20/20", "red 1/20 (R9)", "red as expected 20/20", "skipped: why". */
-enum { COMPARE_VERDICT_MAX = 192 };
+enum { COMPARE_VERDICT_MAX = 256 };
 void compare_verdict(const struct compare_cell *cell, char text[COMPARE_VERDICT_MAX],
                      uint8_t *ret_tone);
 

@@ -24,13 +24,14 @@ struct scenario probed_scenario(const struct scenario *s)
 /* Probes can change which steps act, and whether the script's requirements are met. */
 static bool had_same_faults(const struct run_result *first, const struct run_result *second)
 {
-    return strcmp(second->skipped, first->skipped) == 0 && (first->red || !run_is_void(second));
+    return strcmp(second->skipped, first->skipped) == 0 &&
+           strcmp(second->refused, first->refused) == 0 && (first->red || !run_is_void(second));
 }
 
 static void combine(struct record *first, struct record *second, struct measured *m)
 {
     static const enum measure taken[] = {MEASURE_DOWN, MEASURE_WINDOWS, MEASURE_DETECT,
-                                         MEASURE_ELECT, MEASURE_FIRST_COMMIT};
+                                         MEASURE_ELECT, MEASURE_FIRST_COMMIT, MEASURE_PAUSE};
     bool fails_worse = second->result.red &&
                        (!first->result.red ||
                         run_outcome(&second->result) > run_outcome(&first->result));
@@ -58,12 +59,14 @@ static void combine(struct record *first, struct record *second, struct measured
 void probed_measure(struct record *first, struct measured *ret_measured)
 {
     const struct scenario probed = probed_scenario(first->scenario);
+    uint64_t gap_us = downtime_measure(first).longest_gap_us;
     if (probed.probes == first->scenario->probes ||
         run_outcome(&first->result) == OUTCOME_VIOLATED) {
         measure_record(first, ret_measured);
-    } else if (downtime_measure(first).longest_gap_us <= probed.options[OPTION_HEARTBEAT] / 2) {
+    } else if (gap_us <= probed.options[OPTION_HEARTBEAT] / 2) {
         measure_record(first, ret_measured);
         ret_measured->estimated = false; /* The clients leave no gap for a probe. */
+        ret_measured->values[MEASURE_PAUSE] = (double) gap_us;
     } else {
         struct record second;
         record_init(&second, &probed, false);

@@ -2,8 +2,8 @@
  * probed_run.h - gives a script with faults its probes, so that its downtime is measured.
  *
  * Probes add latency and messages. The simulator therefore runs the same seed a second time with
- * them, and takes only the downtime and the times of the failover from that run. Real processes
- * run once, with probes.
+ * them, and takes only the pauses, the downtime and the times of the failover from that run. Real
+ * processes run once, with probes.
  */
 #ifndef SYNOD_LAB_COMPARE_PROBED_RUN_H
 #define SYNOD_LAB_COMPARE_PROBED_RUN_H

@@ -90,6 +90,9 @@ struct ranking_obstacle ranking_obstacle(const struct comparison *c,
     if (changes_engine(compare_trial(c, cell, 0))) {
         return (struct ranking_obstacle) {"switches", "the engine changes"};
     }
+    if (cell->missing > 0 && cell->first_missing->refused) {
+        return (struct ranking_obstacle) {"refused", "a step was refused"};
+    }
     if (cell->missing > 0) {
         return (struct ranking_obstacle) {"step missed", "a step never happened"};
     }

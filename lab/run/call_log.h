@@ -36,6 +36,7 @@ struct logged_call {
      * an operation. But the first copy may answer it, so it has no latency, and `writes` is false.
      */
     bool repeated;
+    bool had_majority; /* It needs a quorum, and its node could reach one when it began. */
     bool expired;   /* the log has refused its session, which shows no outage */
     bool retried;   /* another call went on with its operation */
     bool uncertain; /* its operation is a write that may have been applied without an answer */

@@ -171,6 +171,43 @@ static double fault_put_us(const struct record *r, uint64_t fault_us)
     return median_us;
 }
 
+static double finite_quantile(const double *sorted, size_t count, double q)
+{
+    double value = stats_quantile(sorted, count, q);
+    return isfinite(value) ? value : NAN;
+}
+
+/* Calls at other nodes say only where the clients were, so these measures leave them out. */
+static void find_majority_calls(const struct record *r, struct measured *m)
+{
+    bool has_fault = m->fault_us != UINT64_MAX;
+    uint64_t from_us = has_fault ? m->fault_us : r->warm_up_us;
+    uint64_t to_us = has_fault ? mended_us(r) : record_end_us(r);
+    double *puts_us = xcalloc(r->calls.count + 1, sizeof *puts_us);
+    size_t puts = 0;
+    size_t ended = 0;
+    size_t failed = 0;
+    for (size_t i = 0; i < r->calls.count; i++) {
+        const struct logged_call *call = &r->calls.calls[i];
+        bool fails = call->outcome == CALL_REFUSED || call->outcome == CALL_TIMED_OUT;
+        bool counts = call->had_majority && !call->expired && (fails || call_is_answered(call));
+        if (!counts || call->start_us < from_us || call->start_us >= to_us) {
+            continue;
+        }
+        ended++;
+        failed += fails;
+        if (call->kind == SCENARIO_OP_PUT && !call->repeated) {
+            puts_us[puts++] = fails ? INFINITY : (double) (call->end_us - call->start_us);
+        }
+    }
+    double *sorted = stats_sorted(puts_us, puts, &puts);
+    m->values[MEASURE_MAJORITY_FAILED] = ended > 0 ? 100.0 * (double) failed / (double) ended : NAN;
+    m->values[MEASURE_MAJORITY_PUT] = finite_quantile(sorted, puts, 0.5);
+    m->values[MEASURE_MAJORITY_PUT_P99] = finite_quantile(sorted, puts, 0.99);
+    free(sorted);
+    free(puts_us);
+}
+
 static bool is_write(const void *ctx, const struct logged_call *call)
 {
     (void) ctx;
@@ -265,8 +302,10 @@ static void find_gaps(const struct record *r, struct measured *m)
     }
     free(gaps);
     m->estimated = r->scenario->probes != SWITCH_ON;
+    m->values[MEASURE_PAUSE] = NAN;
     if (!m->estimated || r->scenario->downtime_us != 0) {
         const struct downtime d = downtime_measure(r);
+        m->values[MEASURE_PAUSE] = m->estimated ? NAN : (double) d.longest_gap_us;
         m->values[MEASURE_DOWN] = (double) d.total_us;
         m->values[MEASURE_WINDOWS] = d.windows;
     }
@@ -417,11 +456,25 @@ static double known(const struct record *r, uint64_t count)
     return count == 0 && record_end_us(r) < r->scenario->length_us ? NAN : (double) count;
 }
 
+static void find_missing(const struct record *r, struct measured *m)
+{
+    const char *missing = r->result.skipped;
+    if (r->result.refused[0] != '\0') {
+        missing = r->result.refused;
+        m->refused = true;
+    } else if (m->values[MEASURE_OK] == 0) {
+        missing = "an answered operation";
+    }
+    (void) snprintf(m->missing_step, sizeof m->missing_step, "%s", missing);
+    m->missing = missing[0] != '\0';
+}
+
 void measure_record(const struct record *r, struct measured *m)
 {
     memset(m, 0, sizeof *m);
     m->outcome = r->skipped ? OUTCOME_SKIPPED : run_outcome(&r->result);
     m->stranded = r->result.stranded;
+    m->unanswered = r->result.unanswered;
     m->probed = r->result.probes > 0;
     m->undecided = r->result.counts[COUNT_UNDECIDED] > 0;
     m->seed = r->scenario->seed;
@@ -448,6 +501,7 @@ void measure_record(const struct record *r, struct measured *m)
         commit_us == UINT64_MAX ? NAN : (double) (commit_us - m->fault_us);
     m->values[MEASURE_SLOW] = m->fault_us == UINT64_MAX ? NAN : slow_period_us(r, m->fault_us);
     m->values[MEASURE_FAULT_PUT] = fault_put_us(r, m->fault_us);
+    find_majority_calls(r, m);
     m->values[MEASURE_UNSENT] = r->scenario->rate == 0 ? NAN : (double) counted(r, COUNT_MISSED);
     m->values[MEASURE_LEADERS] = NAN;
     m->values[MEASURE_CAMPAIGNS] = NAN;
@@ -461,8 +515,6 @@ void measure_record(const struct record *r, struct measured *m)
     find_costs(r, m);
     measure_sites(r, m->sites);
     if (!run_is_violated(&r->result) && outcome_is_measured(m->outcome)) {
-        (void) snprintf(m->missing_step, sizeof m->missing_step, "%s",
-                        m->values[MEASURE_OK] == 0 ? "an answered operation" : r->result.skipped);
-        m->missing = m->missing_step[0] != '\0';
+        find_missing(r, m);
     }
 }

@@ -27,6 +27,11 @@
  *                   before the fault. The period includes the wait for these slow writes, until the
  *                   next fast one begins
  *     fault_put     median latency of the puts that begin from the fault until the last one ends
+ *     pause         longest time between answered writes or probes; NAN without probes
+ *     majority_*    of the calls that begin during the fault, or in the whole measurement if there
+ *                   is none, at nodes that can reach a majority: the percentage that failed, and
+ *                   the latency of the puts. A failed put ranks as slower than any other, and a
+ *                   quantile that falls on one is NAN
  *     unsent        calls of a `rate` that were left out, because every client was waiting
  *     lost          acknowledged writes that a later state does not have (K1, D1): list elements
  *                   missing from the last read of their list; values of registers that a last read
@@ -73,7 +78,11 @@
 #define MEASURE_LATER_MAP(X)                                                                       \
     X(SLOW, "slow_us", "slow period", TIME)                                                        \
     X(FAULT_PUT, "fault_put_p50_us", "put p50 in the fault", TIME)                                 \
-    X(UNSENT, "unsent_calls", "calls without a free client", COUNT)
+    X(UNSENT, "unsent_calls", "calls without a free client", COUNT)                                \
+    X(PAUSE, "pause_us", "longest pause", TIME)                                                    \
+    X(MAJORITY_FAILED, "majority_failed_percent", "failed calls at the majority, %", COUNT)        \
+    X(MAJORITY_PUT, "majority_put_p50_us", "put p50 at the majority", TIME)                        \
+    X(MAJORITY_PUT_P99, "majority_put_p99_us", "put p99 at the majority", TIME)
 
 enum measure {
 #define X(name, word, title, unit) MEASURE_##name,
@@ -112,13 +121,14 @@ struct measured_spread {
 struct measured {
     enum run_outcome outcome; /* `text` says why a run is skipped, void or red. */
     bool undecided;           /* The checker gave up, which other outcomes can hide. */
-    bool stranded;            /* see struct run_result */
+    bool stranded, unanswered; /* see struct run_result */
     bool estimated;           /* no probes have measured its downtime */
     bool probed;              /* probes may have affected its other numbers */
-    /* A step has not acted (run_effect.h), or no client was answered. Such a run proves less than
-     * its script says. Nothing is asked of a run that was skipped or ended red. */
+    /* A step has not acted (run_effect.h) or was refused, or no client was answered. Such a run
+     * proves less than its script says. A run that was skipped or ended red has no such step. */
     bool missing;
-    char missing_step[96]; /* the first one */
+    bool refused;           /* `missing_step` is a sentence about a refusal. */
+    char missing_step[160]; /* the first one */
     char property[SCENARIO_PROPERTY_MAX];
     char text[768];
     uint64_t seed;

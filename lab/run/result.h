@@ -114,6 +114,7 @@ struct run_result {
     char unmet[640];  /* the first `require` line that the run has missed, and why; "": none */
     char skipped[96]; /* the first step that acted less often than the script says; "": none */
     char undone[192]; /* the first fault that the end of another one has undone; "": none */
+    char refused[160]; /* the first action of an operator that was refused, and why; "": none */
     uint64_t at_us;   /* of the violation */
     uint64_t seen_us; /* when a client got the wrong answer, which may be earlier; else 0 */
     uint8_t engine;   /* enum engine_id, of the last configuration */
@@ -121,11 +122,13 @@ struct run_result {
     uint64_t virtual_us; /* how long it took; real time on processes */
     uint64_t gap_us;     /* longest time without an answered write, from the first one to the end of
                             faults */
+    uint64_t judged_gap_us; /* the longest gap as `expect available` counts it; 0 without that */
     uint64_t stall_us;   /* like gap_us, but counts only the time with a quorum (run_outage.h) */
     uint64_t probes;     /* how many were sent */
     /* In some fault, the clients spent most of their time waiting at nodes without a majority,
      * although other nodes had one. */
     bool stranded;
+    bool unanswered; /* Clients tried calls that need a quorum, and none was answered in time. */
     uint64_t settle_us;  /* how long the end took */
     uint64_t counts[RUN_COUNTS];
     uint64_t length_counts[RUN_COUNTS]; /* the same, from the start to the end of the faults */
@@ -158,6 +161,8 @@ static inline bool run_is_undecided(const struct run_result *result)
 
 /* This begins the last sentence of a violation's text. */
 #define RUN_FAULT_TEXT ". Last fault: "
+
+#define RUN_UNANSWERED_TEXT "no call that needs a quorum was answered"
 
 #define RUN_UNDECIDED_TEXT                                                                         \
     "the linearizability checker gave up; use more keys, fewer clients or a shorter run"

@@ -129,7 +129,8 @@ static void count_failure(struct verify *v, uint32_t client, const char *text)
     (void) snprintf(v->error, sizeof v->error, "node %u: %s", endpoint + 1, printable);
     v->sample.failed++;
     if ((v->failing >> endpoint & 1) == 0) { /* This is all that a client sees of a fault. */
-        run_fault_begins(v->run, "calls to node %u began to fail (%.50s)", endpoint + 1,
+        run_fault_begins(v->run, 1U << (endpoint + 1), "calls to node %u began to fail (%.50s)",
+                         endpoint + 1,
                          printable[0] == '\0' ? "an error without a text" : printable);
         v->failing |= 1U << endpoint;
     }

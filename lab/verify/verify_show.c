@@ -54,6 +54,20 @@ static void say_nodes(struct summary *s, const char *text, const struct target *
     }
 }
 
+static void say_leases(struct summary *s, const struct ledger_totals *totals)
+{
+    char unknown[NAME_SIZE] = "";
+    if (totals->ends[LEASE_END_UNKNOWN] > 0) {
+        (void) snprintf(unknown, sizeof unknown,
+                        ", and %" PRIu64 " by either, after a revoke without an answer",
+                        totals->ends[LEASE_END_UNKNOWN]);
+    }
+    say(s,
+        "Leases: %" PRIu64 " ended, each with all its keys at once; %" PRIu64
+        " by a revoke and %" PRIu64 " by expiry%s.",
+        totals->leases, totals->ends[LEASE_END_REVOKE], totals->ends[LEASE_END_EXPIRY], unknown);
+}
+
 static void say_coverage(struct summary *s, const struct verify_result *r, const struct target *t)
 {
     const struct run_coverage *c = &r->coverage;
@@ -71,10 +85,7 @@ static void say_coverage(struct summary *s, const struct verify_result *r, const
         say(s, "Not checked: revokes, because none was answered.");
     }
     if (c->totals.leases > 0) {
-        say(s,
-            "Leases: %" PRIu64 " ended, each with all its keys at once; %" PRIu64
-            " by a revoke and %" PRIu64 " by expiry.",
-            c->totals.leases, c->totals.ends[LEASE_END_REVOKE], c->totals.ends[LEASE_END_EXPIRY]);
+        say_leases(s, &c->totals);
     } else {
         say(s, "Not checked: leases, because no watch saw one end.");
     }

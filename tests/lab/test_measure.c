@@ -587,6 +587,53 @@ TEST(test_measure_rounds_count_requests_once)
     assert_near(m->values[MEASURE_ROUNDS], 1);
 }
 
+/* Node 1 can reach a majority, and node 2 cannot. */
+static void add_majority_calls(struct record *r, uint32_t answered, uint32_t failed)
+{
+    add_steady(r, 0, 2000, 5);
+    event(r, 2000, TRACE_FAULT, 2, 0, scenario_step_note(STEP_ISOLATE));
+    for (uint32_t i = 0; i < answered + failed; i++) {
+        uint64_t ms = 3000 + i;
+        put(r, 2, ms, ms + 500, CALL_TIMED_OUT);
+        call(r, SCENARIO_OP_PUT, 1, ms, ms + (i < answered ? 10 + i : 1),
+             i < answered ? CALL_ANSWERED : CALL_REFUSED)
+            ->had_majority = true;
+    }
+}
+
+TEST(test_measure_fault_counts_only_calls_at_the_majority)
+{
+    struct scenario_step isolate = {.kind = STEP_ISOLATE, .a = 2, .at_us = 2000 * MS};
+    for (uint32_t failed = 2; failed <= 7; failed += 5) {
+        struct scenario s = *scenario_of("raft");
+        struct record r;
+        s.steps = &isolate;
+        s.steps_count = 1;
+        record_init(&r, &s, false);
+        add_majority_calls(&r, 3, failed);
+        const double *values = measure(&r)->values;
+        assert_near(values[MEASURE_MAJORITY_FAILED], failed == 2 ? 40 : 70);
+        assert_true(failed == 2 ? values[MEASURE_MAJORITY_PUT] == 12 * MS
+                                : isnan(values[MEASURE_MAJORITY_PUT]));
+        assert_true(isnan(values[MEASURE_MAJORITY_PUT_P99]));
+    }
+}
+
+TEST(test_measure_pause_has_no_threshold_and_needs_probes)
+{
+    for (uint8_t probes = 0; probes < 2; probes++) {
+        struct scenario *s = scenario_of("raft");
+        struct record r;
+        s->probes = probes ? SWITCH_ON : SWITCH_OFF;
+        s->downtime_us = 1000 * MS;
+        record_init(&r, s, false);
+        add_writes(&r, 5000, 5200);
+        const double *values = measure(&r)->values;
+        assert_near(values[MEASURE_DOWN], 0);
+        assert_true(probes ? values[MEASURE_PAUSE] == 300 * MS : isnan(values[MEASURE_PAUSE]));
+    }
+}
+
 /* S4: what a script says and what did not happen is told. */
 TEST(test_measure_missing_names_the_step_that_never_happened)
 {

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "kv/state/request.h"
+#include "lab/run/core/run_verdict.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"
@@ -231,6 +232,21 @@ TEST(test_run_violation_names_the_last_fault_that_acted_before_it)
     assert_non_null(strstr(f.result.text, "a write: revision 201 puts value 200 into key r0. At"));
     assert_non_null(strstr(f.result.text, "value 201 into key r0. Last fault: `pause 1 for 1ms`"));
     assert_non_null(strstr(f.result.text, "between the two; before both, `crash 2` at 1.000 s."));
+    assert_null(strstr(f.result.text, "Last fault of node"));
+    end(&f);
+}
+
+TEST(test_run_verdict_names_the_last_fault_of_the_node_that_answered_wrongly)
+{
+    struct fake_world f = {.revision = 1};
+    begin(&f, SCENARIO_OP_PUT,
+          "at 1ms clock 1 jump 1ms\nat 1s clock 2 jump 2ms\nat 2s clock 3 jump 3ms\n");
+    run_calls(&f, 200);
+    run_violate(f.run, VIOLATION("K1", "A read is stale",
+                                 observed((struct witness) {1, WITNESS_WRITE, .node = 2}, "new"),
+                                 observed(run_witness(WITNESS_READ, f.run, 1), "old")));
+    assert_non_null(strstr(f.result.text, "Last fault: `clock 3 jump 3ms` at 2.000 s"));
+    assert_non_null(strstr(f.result.text, "Last fault of node 1: `clock 1 jump 1ms` at 0.001 s."));
     end(&f);
 }
 

@@ -2,7 +2,11 @@
 
 import csv
 import json
+import re
+import shlex
 from pathlib import Path
+
+import pytest
 
 from synod_sim import GREEN, RED, USAGE, expect, path, sim, write
 
@@ -18,9 +22,16 @@ def compare(file, code):
     return " ".join(text.split()), json.loads(Path(path("first.json")).read_text()), row
 
 
+def pause_ms(story):
+    """Returns the cluster's longest pause, which a report must give exactly once."""
+    [(number, unit)] = re.findall(r"without an answered write: ([\d.]+)(m?s)$", story, re.M)
+    return float(number) * (1 if unit == "ms" else 1000)
+
+
 def test_cut_off_follower_is_green_and_the_waiting_clients_are_explained():
     file = script("at 4s isolate follower for 5s", "expect available within 2s")
-    expect(sim("run", file), GREEN, r"(?s)answered write: [\d.]+s\n  downtime +none, measured .*`sticky on`")
+    story = expect(sim("run", file, "-e", "raft"), GREEN, r"(?s)downtime +none, .*`sticky on` .* can hide").stdout
+    assert pause_ms(story) < 100, story
     text, data, row = compare(file, GREEN)
     assert "waiting at an unreachable node" in text and "estimate" not in text
     assert "`sticky on`" in data["answer"]["notes"][0]
@@ -70,7 +81,45 @@ def test_missed_expectation_names_a_partition_that_isolates_unnamed_nodes():
 
 def test_green_run_explains_a_downtime_above_its_limit():
     faults = [f"at {second}s isolate leader for 2s" for second in (2, 5, 8)]
-    explained = "it is the total of a second run"
-    for limit, wanted in (("1.5s", True), ("5s", False)):
-        told = expect(sim("run", script(*faults, f"expect available within {limit}"), "-e", "raft"), GREEN).stdout
-        assert (explained in told) == wanted, told
+    story = expect(sim("run", script(*faults, "expect available within 1.5s"), "-e", "raft"), GREEN).stdout
+    assert "it is the total of a second run; `expect available` limits each gap" in story and pause_ms(story) < 1500
+    story = expect(sim("run", script(faults[0], "expect available within 1.5s"), "-e", "raft"), GREEN).stdout
+    assert "total" not in story and f"downtime   {pause_ms(story):.0f}ms," in story, story
+
+
+@pytest.mark.parametrize("seed", range(1, 9))
+def test_pause_agrees_with_the_verdict_even_at_the_limit(seed):
+    """The elections of a seed's two runs differ, so one of them may be over the limit and the other not."""
+    file = script("at 4s isolate leader for 3s", "expect available within 750ms")
+    result = sim("run", file, "-e", "raft", "--seed", seed)
+    assert (pause_ms(result.stdout) <= 750) == (result.returncode == GREEN), result.stdout
+
+
+def test_green_run_says_once_how_to_search_further():
+    file = script("at 4s crash leader for 1s")
+    [command] = re.findall(r"try more: (.*)", expect(sim("run", file, "--nodes", 5), GREEN).stdout)
+    assert shlex.split(command)[1:] == ["compare", file, "--nodes", "5"]
+    expect(sim("run", "raft:42"), GREEN, r"try more: .* sweep --engine raft\n$")
+    assert "try more" not in expect(sim("run", script("expect writes 99999"), "-e", "raft"), RED).stdout
+
+
+@pytest.mark.parametrize(
+    ("steps", "reason"),
+    [
+        (["at 2s remove 3"], "`remove 3` was refused: the cluster would survive fewer failures"),
+        (["at 2s promote 3"], "`promote 3` was refused: the member is already a voter"),
+        (["at 2s pause leader for 1s", "at 2.1s transfer follower"], "` was refused: no leader was running"),
+    ],
+)
+def test_refused_action_is_named_with_its_reason(steps, reason):
+    file = script(*steps)
+    assert reason in expect(sim("run", file, "-e", "raft"), GREEN).stdout
+    assert reason in compare(file, GREEN)[0]
+
+
+def test_run_without_an_answer_does_not_pass_in_silence():
+    file = script("at 0s isolate all")
+    expect(sim("run", file, "-e", "raft"), GREEN, "note +no call that needs a quorum was answered")
+    text, _, row = compare(file, USAGE)
+    assert "VOID no call that needs a quorum was answered" in text and row["as_expected"] == "no"
+    assert "note" not in expect(sim("run", script("at 4s isolate all"), "-e", "raft"), GREEN).stdout

@@ -181,7 +181,7 @@ def test_a_run_tells_its_story_and_counts_when_asked():
     for line in (r"  clients +\d+ calls: \d+ answered, ", r"  broken +\d+ node crashes",
                  r"  leaders +\d+ elected", r"  end +.*; history linearizable$"):
         assert re.search("^" + line, story, re.M), (line, story)
-    assert len(story.splitlines()) < 10 and "bytes sent" not in story, story
+    assert len(story.splitlines()) <= 10 and "bytes sent" not in story, story
     see = re.search(r"^see it: (.*)$", story, re.M).group(1)
     subprocess.run(see, shell=True, check=True, capture_output=True, timeout=300, cwd=work)
     assert os.path.getsize(path("run.html")) > 1000

@@ -294,6 +294,13 @@ class ExpiryBeforeEachRevoke(Liar):
             raise RefusalError(NOT_FOUND, b"etcdserver: requested lease not found")
 
 
+class LostRevokeAnswers(Liar):
+    def lie(self, method: str, request: Message) -> None:
+        if method.endswith("Revoke"):
+            self.forward(method, request)
+            raise RefusalError(UNAVAILABLE)
+
+
 class NoWatchesOrLeases(Liar):
     def lie(self, method: str, _request: Message) -> None:
         if method.startswith("Lease/"):
@@ -358,6 +365,7 @@ class CompactionBeforeWatches(Liar):
         (NoSingleDeletes, GREEN, ["Not checked: deletes"]),
         (NoExpiry, GREEN, [r"[1-9]\d* by a revoke and 0 by expiry", "Not checked: expiry"]),
         (ExpiryBeforeEachRevoke, GREEN, ["; 0 by a revoke and [1-9]"]),
+        (LostRevokeAnswers, GREEN, [r"Leases: [1-9]\d* ended, .*, and [1-9]\d* by either, after a revoke"]),
         (NoWatchesOrLeases, GREEN, ["Not checked: watches.* node 1", "Not checked: leases", "not checked for [1-9]"]),
         (CompactionBeforeWatches, GREEN, ["Not checked: events that a compaction", "not checked for [1-9]"]),
         (NoResumesOrRevokes, GREEN, ["Not checked: resuming", "Not checked: revokes"]),

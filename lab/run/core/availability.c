@@ -156,7 +156,15 @@ static void end_gap(struct availability *a)
 
 void availability_call(struct availability *a, uint32_t client, struct awaited_call call)
 {
+    struct run *r = a->run;
     a->calls[client] = call;
+    if (r->phase != PHASE_FAULTS) {
+        return;
+    }
+    a->tried = true;
+    if (r->hooks->calls != NULL) {
+        call_log_newest(r->hooks->calls, client)->had_majority = is_connected(a, call.node);
+    }
 }
 
 void availability_call_ends(struct availability *a, uint32_t client, uint32_t node,
@@ -168,6 +176,7 @@ void availability_call_ends(struct availability *a, uint32_t client, uint32_t no
     }
     count_wait(a, client, node);
     a->calls[client].node = 0;
+    a->answered |= outcome == CALL_ANSWERED || outcome == CALL_CONFLICT;
     if (outcome == CALL_REFUSED || outcome == CALL_TIMED_OUT) {
         availability_update(a);
         bool in_failover = call.sent_us <= a->changed_us + scenario_available_us(a->run->scenario);
@@ -218,6 +227,8 @@ void availability_conclude(struct availability *a)
         a->longest_us = r->length_us;
     }
     end_gap(a);
+    r->result->unanswered = a->tried && !a->answered;
+    r->result->judged_gap_us = scenario_available_us(s) != 0 ? a->longest_us : 0;
     if (scenario_available_us(s) == 0 || a->longest_us <= scenario_available_us(s)) {
         return;
     }

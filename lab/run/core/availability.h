@@ -47,6 +47,7 @@ struct availability {
     uint64_t longest_us, longest_from_us; /* the longest gap so far, and when it began */
     /* A node that owed an answer before the limit had passed, in this gap and in the longest. */
     uint32_t debtor, longest_debtor;
+    bool tried, answered; /* Some call that needs a quorum was made, and some was answered. */
     /* Unless NULL, this is told of each answered call that shows service. */
     void (*on_write)(void *ctx, uint32_t node, uint64_t sent_us);
     void *ctx;
@@ -58,7 +59,8 @@ void availability_link_changes(struct availability *a, uint32_t from, uint32_t t
 void availability_fault(struct availability *a, uint32_t node, const struct scenario_step *step);
 void availability_update(struct availability *a);
 
-/* A client's call that needs a quorum begins, and any call ends at `node`. */
+/* A client's call that needs a quorum begins, and any call ends at `node`. The call must already be
+ * in the run's call log, where this notes whether its node can reach a majority. */
 void availability_call(struct availability *a, uint32_t client, struct awaited_call call);
 void availability_call_ends(struct availability *a, uint32_t client, uint32_t node,
                             enum call_outcome outcome);
@@ -67,7 +69,7 @@ void availability_call_ends(struct availability *a, uint32_t client, uint32_t no
 bool availability_is_owed(struct availability *a);
 void availability_probe_answered(struct availability *a, uint32_t node);
 
-/* Judges `expect available` and sets run_result.stranded, when the faults end. */
+/* Judges `expect available` and notes the clients' waits in the result, when the faults end. */
 void availability_conclude(struct availability *a);
 
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "lab/run/core/run_context.h"
+#include "lab/scenario/scenario_step.h"
 
 enum {
     FAULTS_MAX = 1 << 16,
@@ -17,7 +18,7 @@ enum {
 
 #define PUT(out, ...) ERR_IGNORE(buf_printf(out, __VA_ARGS__)) /* It fits into TEXT_MAX. */
 
-void run_fault_begins(struct run *r, const char *format, ...)
+void run_fault_begins(struct run *r, uint32_t nodes, const char *format, ...)
 {
     struct run_faults *f = &r->faults;
     if (f->count == FAULTS_MAX) {
@@ -28,6 +29,7 @@ void run_fault_begins(struct run *r, const char *format, ...)
     ARRAY_GROW(f->at, f->count, f->capacity);
     struct run_fault *fault = &f->at[f->count++];
     fault->at_us = run_now(r);
+    fault->nodes = nodes;
     va_list args;
     va_start(args, format);
     (void) vsnprintf(fault->text, sizeof fault->text, format, args);
@@ -37,6 +39,32 @@ void run_fault_begins(struct run *r, const char *format, ...)
 void run_fault_skipped(struct run *r)
 {
     r->faults.count--;
+}
+
+uint32_t run_fault_nodes(const struct scenario_step *step)
+{
+    uint32_t nodes = 0;
+    if (step->a != 0 && step->a <= SCENARIO_NODES_MAX) {
+        nodes |= 1U << step->a;
+    }
+    if (scenario_step_names_link(step->kind) && step->b <= SCENARIO_NODES_MAX) {
+        nodes |= 1U << step->b;
+    }
+    return nodes != 0 ? nodes : UINT32_MAX; /* A partition, or a fault of `all`, hits every node. */
+}
+
+void run_refused(struct run *r, const struct scenario_step *step, const char *reason)
+{
+    if (r->result->refused[0] != '\0') {
+        return;
+    }
+    struct buf action;
+    buf_init(&action, TEXT_MAX);
+    scenario_put_action(&(struct printer) {.out = &action}, step);
+    /* The printer begins each word with a space. */
+    (void) snprintf(r->result->refused, sizeof r->result->refused, "`%.*s` was refused: %s",
+                    (int) action.size - 1, (const char *) action.data + 1, reason);
+    buf_release(&action);
 }
 
 struct witness run_witness(enum witness_kind kind, const struct run *r, uint32_t node)
@@ -73,6 +101,23 @@ static uint32_t put_last(const struct run_fault *faults, uint32_t count, struct 
     }
     PUT(out, " at %.3f s", (double) faults[count - 1].at_us / 1e6);
     return first;
+}
+
+/* Names the last fault that hit a witness before it answered, unless the text already does. */
+static void put_own_fault(const struct run_faults *f, struct witness by, struct buf *out)
+{
+    uint32_t count = by.node == 0 ? 0 : faults_until(f, by.at_us);
+    while (count > 0 && (f->at[count - 1].nodes & 1U << by.node) == 0) {
+        count--;
+    }
+    if (count == 0) {
+        return;
+    }
+    const struct run_fault *fault = &f->at[count - 1];
+    if (memmem(out->data, out->size, fault->text, strlen(fault->text)) == NULL) {
+        PUT(out, " Last fault of node %u: %s at %.3f s.", by.node, fault->text,
+            (double) fault->at_us / 1e6);
+    }
 }
 
 /* `seen` has the times of the two observations. */
@@ -119,10 +164,14 @@ void run_violate(struct run *r, const struct violation *v)
         return;
     }
     struct scenario_span seen = {run_now(r), 0};
+    struct witness wrong = {0}; /* Of two answers that conflict, the later one is the wrong one. */
     for (size_t i = 0; i < ARRAY_SIZE(v->seen); i++) {
         if (v->seen[i].by.kind != WITNESS_NONE) {
             seen.min = u64_min(seen.min, v->seen[i].by.at_us);
             seen.max = u64_max(seen.max, v->seen[i].by.at_us);
+        }
+        if (v->seen[i].by.node != 0 && v->seen[i].by.at_us >= wrong.at_us) {
+            wrong = v->seen[i].by;
         }
     }
     seen.max = u64_max(seen.min, seen.max);
@@ -131,6 +180,7 @@ void run_violate(struct run *r, const struct violation *v)
     buf_init(&text, TEXT_MAX);
     violation_text(v, &text);
     put_faults(r, seen, &text);
+    put_own_fault(&r->faults, wrong, &text);
     turn_red(r, v->property, &text);
 }
 

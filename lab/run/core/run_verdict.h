@@ -9,9 +9,11 @@
 #include "lab/check/violation.h"
 
 struct run;
+struct scenario_step;
 
 struct run_fault {
     uint64_t at_us;
+    uint32_t nodes; /* The fault has hit these nodes, each of which has the bit 1 << node. */
     char text[88];
 };
 
@@ -23,8 +25,15 @@ struct run_faults {
 };
 
 /* Remembers a fault that begins now, or takes the last one back because it could not act. */
-void run_fault_begins(struct run *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void run_fault_begins(struct run *r, uint32_t nodes, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 void run_fault_skipped(struct run *r);
+
+/* Returns the nodes that a step hits, for run_fault_begins. Its roles must be resolved. */
+uint32_t run_fault_nodes(const struct scenario_step *step);
+
+/* Notes in the result that an operator's action did not happen, unless an earlier one is there. */
+void run_refused(struct run *r, const struct scenario_step *step, const char *reason);
 
 /* Returns a node as the witness of what it says now. */
 struct witness run_witness(enum witness_kind kind, const struct run *r, uint32_t node);

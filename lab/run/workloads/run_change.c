@@ -245,6 +245,10 @@ static bool take_refusal(struct run *r, struct run_operator *o, int err)
     if (passes && ++o->refusals < REFUSALS_MAX && r->phase == PHASE_FAULTS) {
         sleep_us(r, o, run_elections(r, 1));
     } else {
+        run_refused(r, &o->step,
+                    err == ERR_ROOM
+                        ? "the cluster would survive fewer failures (`rules force` allows that)"
+                        : err_text(err));
         go_home(r, o);
     }
     return true;
