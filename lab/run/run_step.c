@@ -184,6 +184,10 @@ static bool fault(struct run *r, const struct scenario_step *step, uint32_t node
     bool possible = need == ANY_NODE || (need == NODE_UP) == r->nodes[node].up;
     bool ends = ends_fault(step);
     if (!possible || !r->world->ops->fault(r->world, node, step, run_now(r) + step->for_us)) {
+        if (step->kind == STEP_TRANSFER && run_leader(r) != node &&
+            engine_has_leader(run_engine(r))) {
+            run_refused(r, step, "no leader was running, or that node cannot lead");
+        }
         /* A transfer to the leader has nothing to do, but a defragmentation has been missed. */
         return !scenario_step_harms(step->kind) && step->kind != STEP_DEFRAG;
     }
@@ -246,7 +250,8 @@ static void remember_fault(struct run *r, const struct scenario_step *step)
     struct buf text;
     buf_init(&text, SIZE_MAX / 4);
     scenario_put_action(&(struct printer) {.out = &text}, step);
-    run_fault_begins(r, "`%.*s`", (int) text.size - 1, (const char *) text.data + 1);
+    run_fault_begins(r, run_fault_nodes(step), "`%.*s`", (int) text.size - 1,
+                     (const char *) text.data + 1);
     buf_release(&text);
 }
 

@@ -66,7 +66,7 @@ static __attribute__((format(printf, 3, 4))) void play(const char *engine, unsig
     }
     compare_trial_sim(&s, &m);
     scenario_release(&s);
-    if ((m.red && !m.only_missed) || m.is_void || m.undecided) {
+    if ((m.outcome != OUTCOME_GREEN && m.outcome != OUTCOME_MISSED) || m.undecided) {
         fail_msg("%s\n%s", m.text, script);
     }
 }
@@ -83,8 +83,9 @@ static void expect_between(enum measure measure, double least, double most)
 
 static void expect_available(bool available)
 {
-    if (available ? m.red : !m.red || strstr(m.text, "no write was answered") == NULL) {
-        fail_msg("%s\n%s", m.red ? m.text : "the run is green", script);
+    bool red = outcome_is_red(m.outcome);
+    if (available ? red : !red || strstr(m.text, "no write was answered") == NULL) {
+        fail_msg("%s\n%s", red ? m.text : "the run is green", script);
     }
 }
 
@@ -178,7 +179,7 @@ TEST(test_calibration_known_delay_gives_known_latency_and_costs)
              "length 30s\nnetwork delay %ums\ndisk log 0 state 0 read 0\n"
              "clients 1 think 50ms value 8KiB\nmix put 1\nexpect answers from 2s",
              delay_ms);
-        assert_true(m.estimated && !m.probed && !m.red);
+        assert_true(m.estimated && !m.probed && !outcome_is_red(m.outcome));
         expect_between(MEASURE_PUT_P50, 4 * delay_ms, 4 * delay_ms + 1);
         expect_between(MEASURE_LATENCY_MAX, 4 * delay_ms, 4 * delay_ms + 1);
         expect_between(MEASURE_GAP, 50 + 4 * delay_ms, 51 + 4 * delay_ms);
@@ -255,7 +256,7 @@ TEST(test_calibration_second_run_is_checked_except_for_bounds)
     play("raft", 3, "%s\nexpect leaders 1", lines);
     assert_non_null(strstr(m.text, "with `probes on`"));
     play("raft", 3, "%s\nexpect answers from 2s", lines);
-    assert_false(m.red);
+    assert_false(outcome_is_red(m.outcome));
     assert_true(m.estimated);
 }
 
@@ -318,7 +319,7 @@ TEST(test_calibration_each_of_1024_clients_calls)
     play("raft", 3,
          "length 6s warm-up 3500ms\nclients 1024 keys 100000 think 1s\nmix put 1\n"
          "expect answers from 2s");
-    assert_false(m.red);
+    assert_false(outcome_is_red(m.outcome));
     expect_between(MEASURE_OK, 2048, 2048);
 }
 
@@ -341,7 +342,7 @@ TEST(test_calibration_missed_line_is_named_and_the_run_goes_on)
              "length 8s\nclients 4 holders 2\nat 3s crash all for 2s\nat 6s crash 1\nexpect %s",
              lines[i]);
         (void) snprintf(named, sizeof named, "missed `expect %s`: ", lines[i]);
-        if (!m.red || strstr(m.text, named) != m.text) {
+        if (!outcome_is_red(m.outcome) || strstr(m.text, named) != m.text) {
             fail_msg("%s\n%s", m.text, script);
         }
         expect_between(MEASURE_DOWN, 1500, 4000);
@@ -354,7 +355,7 @@ TEST(test_calibration_long_delay_is_no_violation)
 {
     for (unsigned i = 0; i < 4; i++) {
         play("paxos", 3, "length 11s\nat 3s link follower<->all delay 3s for 6s");
-        assert_false(m.red);
+        assert_false(outcome_is_red(m.outcome));
     }
 }
 
@@ -380,7 +381,7 @@ TEST(test_calibration_outages_in_quick_succession_add_up)
 TEST(test_calibration_waiting_for_voters_is_not_slow_settling)
 {
     play("raft", 3, "length 4s\nexpect voters 2\nexpect settled within 5s");
-    assert_true(m.red);
+    assert_true(outcome_is_red(m.outcome));
     assert_null(strstr(m.text, "settled"));
 }
 
