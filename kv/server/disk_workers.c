@@ -62,6 +62,7 @@ struct disk_job {
     bool defragmented;          /* FLUSH */
     struct load load;           /* LOAD */
     struct entry_list entries;  /* LOAD */
+    uint64_t wait_until_us;     /* LOAD: it waits for a crowded log until then. */
     struct replica_fetch fetch; /* FETCH */
     struct blob **rows;
     struct damaged_key *damaged;   /* FETCH */
@@ -119,12 +120,13 @@ static void log_run(void *state, struct list *jobs)
     struct log_pace *pace = state;
     const struct log_write *writes[LOG_GROUP_MAX];
     struct list_node *node = list_first(jobs);
+    const uint64_t taken_us = server_now_us();
     int err = OK;
     while (node != NULL) {
         struct disk_job *job = job_of(node);
         uint32_t count = take_group(jobs, node, pace->group_bytes, writes);
         if (err == OK) {
-            log_pace_wait(pace, writes, count);
+            log_pace_wait(pace, writes, count, taken_us);
             uint64_t began_us = server_now_us();
             err = count > 0 ? logstore_write(pace->log, writes, count)
                             : logstore_trim(pace->log, job->trim);
@@ -231,12 +233,15 @@ static void read_run(void *state, struct list *jobs)
 {
     const struct node_data *data = state;
     const struct pool_stopwatch stopwatch = pool_stopwatch_start();
+    /* Loads for lagging peers share a thread with the loads on which applying, and so every get,
+     * may wait. With the oldest deadline for the whole batch, none prolongs another's wait. */
+    const uint64_t wait_until_us = job_of(list_first(jobs))->wait_until_us;
     uint64_t rows = 0;
     LIST_FOR_EACH(jobs, node) {
         struct disk_job *job = job_of(node);
         const struct load *load = &job->load;
         if (job->kind == JOB_LOAD) {
-            log_await_memory(data->log);
+            log_await_memory(data->log, wait_until_us);
             job->err = logstore_read(data->log, load->first, load->last,
                                      u64_min(load->bytes_max, LOAD_BYTES_MAX), &job->entries);
         } else {
@@ -576,6 +581,7 @@ void disk_workers_carry_out(struct disk_workers *w, struct replica_output *outpu
     for (uint32_t i = 0; i < output->loads_count; i++) {
         job = job_new(JOB_LOAD);
         job->load = output->loads[i];
+        job->wait_until_us = server_now_us() + w->reclaimer.pace.crowded_max_us;
         submit(w, w->load, job);
     }
     for (uint32_t i = 0; i < output->fetches_count; i++) {

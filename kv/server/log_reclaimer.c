@@ -16,7 +16,8 @@ enum {
     SETTLE_LOOK_MS = 5,
     PACE_US = 1000 * 1000,
     LARGE_WRITE = 256 << 10,
-    CROWDED_WAIT_MS = 2000, /* after a failure, a store stays crowded */
+    CROWDED_WAIT_US = 250 * 1000,
+    STUCK_PARTS = 8,
 };
 
 static void round_run(void *state, struct list *jobs)
@@ -53,6 +54,9 @@ int log_reclaimer_start(struct log_reclaimer *r, struct server_context *context,
     r->pace.margin = context->dir->plan.log_margin;
     /* Rather too much on the disk than a node that seems dead. */
     r->pace.delay_max_us = context->options->replica.consensus.election_us / 2;
+    /* The node cannot tell this wait from a wait for the disk, so it must be far from a hang. */
+    r->pace.crowded_max_us =
+        u64_min(CROWDED_WAIT_US, context->options->replica.consensus.disk_stuck_us / STUCK_PARTS);
     return worker_new(context->loop, &options, &r->worker, error);
 }
 
@@ -80,14 +84,15 @@ static bool too_fast(const struct log_pace *pace)
            pace->written > room - room / 2 * PACE_US / (PACE_US + server_now_us() - began_us);
 }
 
-void log_await_memory(struct logstore *log)
+void log_await_memory(struct logstore *log, uint64_t until_us)
 {
-    for (uint32_t ms = 0; ms < CROWDED_WAIT_MS && logstore_crowded(log); ms++) {
+    while (logstore_crowded(log) && server_now_us() < until_us) {
         uv_sleep(1);
     }
 }
 
-void log_pace_wait(struct log_pace *pace, const struct log_write *const *writes, uint32_t count)
+void log_pace_wait(struct log_pace *pace, const struct log_write *const *writes, uint32_t count,
+                   uint64_t taken_us)
 {
     uint64_t until_us = server_now_us() + pace->delay_max_us;
     while (count > 0 && too_fast(pace) && server_now_us() < until_us) {
@@ -100,6 +105,6 @@ void log_pace_wait(struct log_pace *pace, const struct log_write *const *writes,
         large = large || writes[i]->bytes > LARGE_WRITE;
     }
     if (large) {
-        log_await_memory(pace->log);
+        log_await_memory(pace->log, taken_us + pace->crowded_max_us);
     }
 }

@@ -14,12 +14,13 @@
 #include "kv/server/server_context.h"
 #include "kv/server/threads/worker.h"
 
-/* All that the threads synod-log and synod-space get. The first three fields never change. */
+/* All that the threads synod-log and synod-space get. Only the atomic fields change. */
 struct log_pace {
     struct logstore *log;
     uint64_t group_bytes; /* writes share a sync until they have this size */
     uint64_t margin;
     uint64_t delay_max_us;     /* the log writer waits at most this long before one group */
+    uint64_t crowded_max_us;   /* A batch of jobs waits at most this long for a crowded log. */
     _Atomic uint64_t written;  /* bytes, since the last round began */
     _Atomic uint64_t began_us; /* 0: no round is in flight */
 };
@@ -42,10 +43,13 @@ MUST_USE int log_reclaimer_start(struct log_reclaimer *r, struct server_context 
 /* Begins a round if one is due. `trimming` says that the log is about to be trimmed. */
 void log_reclaimer_consider(struct log_reclaimer *r, bool trimming);
 
-/* The log writer's thread calls this before each group. It counts the writes, and may wait. */
-void log_pace_wait(struct log_pace *pace, const struct log_write *const *writes, uint32_t count);
+/* The log writer's thread calls this before each group. It counts the writes, and may wait.
+ * `taken_us` is when the thread took its present batch of jobs. The loop hears of none of them
+ * until all are done, so the groups of a batch share one wait for a crowded log. */
+void log_pace_wait(struct log_pace *pace, const struct log_write *const *writes, uint32_t count,
+                   uint64_t taken_us);
 
-/* Blocks a worker while logstore_crowded holds, but for about two seconds at most. */
-void log_await_memory(struct logstore *log);
+/* Blocks a worker while logstore_crowded holds, but not beyond `until_us`. */
+void log_await_memory(struct logstore *log, uint64_t until_us);
 
 #endif
