@@ -93,6 +93,10 @@ void api_connection_count(struct api_connection *c);
 /* Whether more answers may be made for the connection while others wait to be read. */
 bool api_connection_has_room(const struct api_connection *c);
 
+/* Returns what all connections may cost. Open streams are outside the memory plan, so they may
+ * overdraw a pool that the plan has shrunk, up to a quarter of the node's memory. */
+uint64_t api_bytes_max(const struct api *a);
+
 /* Updates what an exchange of HTTP/2 adds to the cost of its connection. */
 void api_exchange_count(struct api_exchange *e);
 

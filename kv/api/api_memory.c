@@ -56,9 +56,24 @@ void api_connection_refresh(struct api_connection *c)
     list_push_back(&c->api->connections, &c->node);
 }
 
+uint64_t api_bytes_max(const struct api *a)
+{
+    /* An idle stream costs 1 KiB for its call, and keeps an output buffer of up to 1 KiB. */
+    enum { STREAM_BYTES = 2048, LIMIT_SHARE = 4 };
+    const struct memory_request *memory = &replica_current_options(a->replica)->memory;
+    const struct memory_range *clients = &memory->sizes[MEMORY_CLIENTS];
+    const uint64_t pool = a->share.budget.total;
+    const uint64_t ceiling = u64_min(clients->usual, memory->limit / LIMIT_SHARE);
+    if (clients->set || pool >= ceiling) {
+        return pool;
+    }
+    const uint64_t streams = a->streams.count - a->large_count;
+    return u64_min(ceiling, pool + streams * STREAM_BYTES);
+}
+
 bool api_connection_has_room(const struct api_connection *c)
 {
-    uint64_t max = c->api->share.budget.total;
+    uint64_t max = api_bytes_max(c->api);
     uint64_t used = c->api->bytes + c->api->large_bytes;
     return c->grpc == NULL || /* one answer at a time */
            grpc_queued(c->grpc) + c->answers + c->large_bytes <= (max - u64_min(max, used)) / 4;

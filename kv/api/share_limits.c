@@ -78,7 +78,7 @@ struct api_connection *api_connection_to_close(struct api *a, uint32_t max)
 
 struct api_connection *api_greediest(struct api *a)
 {
-    if (a->bytes <= a->share.budget.total) {
+    if (a->bytes <= api_bytes_max(a)) {
         return NULL;
     }
     LIST_FOR_EACH(&a->connections, node) {

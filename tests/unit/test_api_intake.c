@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "kv/api/api_internal.h"
 #include "kv/client/client.h"
+#include "kv/replica/replica_defaults.h"
 #include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -451,6 +452,46 @@ static const struct fair_account *watch_from(uint64_t address, int count)
     blob_unref(request);
     run_turns(5);
     return s->connection.flow->account.parent;
+}
+
+/* Opens idle streams that cost more than a pool of 1 MiB, on a node with this much memory. */
+static void overdraw_with_streams(uint64_t memory_limit, bool pool_is_set)
+{
+    front.options.bytes_max = MIB;
+    front.options.streams_max = 2000;
+    node.options.memory.limit = memory_limit;
+    for (enum memory_size i = 0; i < MEMORY_SIZES; i++) {
+        node.options.memory.sizes[i].usual = DEFAULT_CLIENTS_BYTES;
+    }
+    node.options.memory.sizes[MEMORY_CLIENTS].set = pool_is_set;
+    node.options.memory.sizes[MEMORY_CLIENTS].given = MIB;
+    front_start();
+    for (int i = 0; i < 15; i++) {
+        (void) watch_from(1, 100);
+    }
+    assert_int_equal(front.api->streams.count, 1500);
+    assert_true(front.api->bytes > MIB);
+}
+
+TEST(test_api_intake_idle_streams_may_overdraw_a_pool_that_the_plan_has_shrunk)
+{
+    overdraw_with_streams((uint64_t) 128 * MIB, false);
+    assert_null(api_greediest(front.api));
+    front.connection.answers = KIB; /* Reads are not held back either. */
+    assert_true(api_connection_has_room(&front.connection));
+    front.connection.answers = 0;
+}
+
+TEST(test_api_intake_idle_streams_stay_within_a_pool_that_the_user_has_set)
+{
+    overdraw_with_streams((uint64_t) 128 * MIB, true);
+    assert_non_null(api_greediest(front.api));
+}
+
+TEST(test_api_intake_idle_streams_stay_within_a_quarter_of_the_memory)
+{
+    overdraw_with_streams((uint64_t) 5 * MIB, false);
+    assert_non_null(api_greediest(front.api));
 }
 
 static void assert_shared_equally(enum fair_resource resource)
