@@ -209,15 +209,34 @@ static int stream_start(struct api_call *call)
     return err;
 }
 
-/* etcdctl repeats a Snapshot that is Unavailable, and has no deadline. Synod's own clients need
- * that status to move on; their request names a format, whereas etcd's is empty. */
-static bool snapshot_is_hopeless(const struct api_call *call, int err)
+/*
+ * etcd's clients repeat a Snapshot that is Unavailable, each time at their next endpoint. etcdctl
+ * has only one endpoint and no deadline, so it needs a final error. Only a client that keeps coming
+ * straight back has nowhere else to go. Synod's own clients have a deadline; their request names a
+ * format, whereas etcd's is empty.
+ *
+ * Counts this refusal, and returns whether it should be final.
+ */
+static bool snapshot_give_up(struct api_call *call, int err)
 {
-    enum { PATIENCE_US = 20 * 1000 * 1000 };
+    enum { SERIES_MAX_US = 20 * 1000 * 1000, PAUSE_US = 1000 * 1000 };
     const struct api *a = call->api;
-    return call->method->execute == api_snapshot && blob_bytes(call->message).size == 0 &&
-           (err == ERR_NO_LEADER || err == ERR_TIMEOUT) && a->lost_us <= a->node.now_us &&
-           a->node.now_us - a->lost_us >= PATIENCE_US;
+    if (call->method->execute != api_snapshot || blob_bytes(call->message).size > 0) {
+        return false;
+    }
+    struct refusal_series *series = &call->share.flow->snapshots;
+    if ((err != ERR_NO_LEADER && err != ERR_TIMEOUT) || a->lost_us > a->node.now_us) {
+        series->last_us = 0;
+        return false;
+    }
+    const bool repeats = series->last_us != 0 && call->began_us < series->last_us + PAUSE_US;
+    if (!repeats) {
+        series->began_us = call->began_us;
+    }
+    const uint64_t since_us = u64_max(series->began_us, a->lost_us);
+    const bool final = repeats && a->node.clock_us >= since_us + SERIES_MAX_US;
+    series->last_us = final ? 0 : a->node.clock_us;
+    return final;
 }
 
 static void caught_up(struct api_call *call, const struct replica_reply *reply)
@@ -225,7 +244,7 @@ static void caught_up(struct api_call *call, const struct replica_reply *reply)
     call->answer = NULL;
     call->share.syncing = false;
     call->caught_up = true;
-    if (snapshot_is_hopeless(call, reply->err)) {
+    if (snapshot_give_up(call, reply->err)) {
         api_finish(call, GRPC_FAILED_PRECONDITION,
                    "synod: a snapshot needs a quorum, which this member cannot reach; try another "
                    "member; only if a majority is gone for good, see 'synod repair --help'");

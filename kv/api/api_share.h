@@ -29,6 +29,11 @@ struct api_flow {
     uint64_t user;       /* 0: the flow belongs to the client's address */
     struct list streams; /* of struct api_call, the oldest first */
     bool has_exempt;     /* see api_call_share.exempt */
+    /* The latest unbroken series of snapshots that were refused for lack of a quorum. */
+    struct refusal_series {
+        uint64_t began_us; /* The first call began at this time. */
+        uint64_t last_us;  /* The last call was refused at this time. 0: there is no series. */
+    } snapshots;
 };
 
 /* The part of a call that belongs to this module. */

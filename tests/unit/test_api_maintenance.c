@@ -355,27 +355,62 @@ static int status_after_timeout(const struct front_call *c)
     return c->status;
 }
 
-TEST(test_api_snapshot_long_without_a_quorum_fails_for_good_only_for_clients_of_etcd)
+/* The node has been alone for a minute. */
+static void start_cut_off(uint64_t request_timeout_us)
 {
     front_end();
     front_make(3);
-    front.options.request_timeout_us = 1000000;
+    front.options.request_timeout_us = request_timeout_us;
     front_start();
     front.reads_stalled = true;
     node_lead(0);
     front_pass(1);
     assert_false(api_serving(front.api));
-    front_pass(15000000);
-    assert_int_equal(status_after_timeout(snapshot_ask()), GRPC_UNAVAILABLE);
-    front_pass(3000000);
+    front_pass(60000000);
+}
+
+/* With a request timeout of 1 s, each call takes 2 s. */
+static void assert_snapshots_unavailable(int count)
+{
+    for (int i = 0; i < count; i++) {
+        assert_int_equal(status_after_timeout(snapshot_ask()), GRPC_UNAVAILABLE);
+    }
+}
+
+TEST(test_api_snapshot_long_without_a_quorum_fails_for_good_only_for_clients_of_etcd)
+{
+    start_cut_off(1000000);
+    assert_snapshots_unavailable(9);
     const struct front_call *c = snapshot_ask();
     assert_int_equal(status_after_timeout(c), GRPC_FAILED_PRECONDITION);
     assert_non_null(strstr(c->text, "try another member"));
-    c = front_unary(SNAPSHOT, API_NEW(SnapshotRequest, snapshot_request, .synod_format = "synod"));
-    assert_int_equal(status_after_timeout(c), GRPC_UNAVAILABLE);
-    c = front_unary("/etcdserverpb.Auth/UserList",
-                    API_NEW(AuthUserListRequest, auth_user_list_request));
-    assert_int_equal(status_after_timeout(c), GRPC_UNAVAILABLE);
+    assert_snapshots_unavailable(9); /* The next backup starts over. */
+    for (int i = 0; i < 11; i++) {
+        c = front_unary(SNAPSHOT,
+                        API_NEW(SnapshotRequest, snapshot_request, .synod_format = "synod"));
+        assert_int_equal(status_after_timeout(c), GRPC_UNAVAILABLE);
+    }
+    for (int i = 0; i < 11; i++) {
+        c = front_unary("/etcdserverpb.Auth/UserList",
+                        API_NEW(AuthUserListRequest, auth_user_list_request));
+        assert_int_equal(status_after_timeout(c), GRPC_UNAVAILABLE);
+    }
+}
+
+TEST(test_api_snapshot_without_a_quorum_starts_over_after_a_pause)
+{
+    start_cut_off(1000000);
+    assert_snapshots_unavailable(9);
+    front_pass(1000000);
+    assert_snapshots_unavailable(9);
+    assert_int_equal(status_after_timeout(snapshot_ask()), GRPC_FAILED_PRECONDITION);
+}
+
+TEST(test_api_snapshot_without_a_quorum_lets_even_a_long_first_call_move_on)
+{
+    start_cut_off(30000000);
+    assert_snapshots_unavailable(1);
+    assert_int_equal(status_after_timeout(snapshot_ask()), GRPC_FAILED_PRECONDITION);
 }
 
 TEST(test_api_snapshots_are_limited_and_hold_nothing_for_ever)
