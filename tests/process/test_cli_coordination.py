@@ -10,6 +10,7 @@ import socket
 import subprocess
 import tempfile
 import time
+import urllib.request
 from contextlib import ExitStack, contextmanager
 
 import pytest
@@ -388,7 +389,24 @@ def test_lease_ids_survive_a_parser_that_has_only_doubles():
         keys = held["kvs"] + answer(c, "get", "t")["kvs"]
         for lease in answer(c, "lease", "grant", "600")["ID"], *(key["lease"] for key in keys):
             said(run(c, "put", "k", "v", "--lease", f"{int(float(lease)):x}"), OK)
-            assert f"give {lease:016x}" in run(c, "lease", "ttl", str(lease)).stderr.decode()
+            said(run(c, "lease", "ttl", lease), USAGE, f"give {lease:016x}")
+
+
+def test_a_decimal_lease_id_is_wrong_usage_unless_it_also_names_a_lease():
+    commands = "lease ttl", "lease ttl -w json", "lease keep-alive --once", "put k v --lease", "lease revoke"
+    with cluster() as c:
+        lease = answer(c, "lease", "grant", "600")["ID"]
+        for words in commands:
+            result = run(c, *words.split(), lease)
+            said(result, USAGE, f"give {lease:016x}")
+            assert result.stdout == b""
+        grant = json.dumps({"TTL": 600, "ID": "%d" % 0x5000000000000000}).encode()
+        urllib.request.urlopen(f"http://{c[1].endpoint}/v3/lease/grant", grant, PATIENCE).close()
+        for words in commands:
+            result = run(c, *words.split(), "5000000000000000")
+            assert (result.returncode, result.stderr) == (OK, b"")
+        said(run(c, "lease", "revoke", f"{lease:016x}"), OK)
+        assert b"already expired" in run(c, "lease", "ttl", f"{lease:016x}").stdout
 
 
 # Once the file SLEPT exists, the machine seems to have been suspended for a day.

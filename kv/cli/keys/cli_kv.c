@@ -89,9 +89,9 @@ static int run_put(struct cli *cli, const struct cli_args *args)
     if (v[PUT_TTL].set && v[PUT_LEASE].set) {
         return cli_fail(cli, CLI_USAGE, "give only one of --ttl and --lease");
     }
-    if (args->values[PUT_LEASE].set &&
-        cli_parse_lease(cli, args->values[PUT_LEASE].text, &put.lease) != CLI_OK) {
-        return CLI_USAGE;
+    int code = v[PUT_LEASE].set ? cli_parse_lease(cli, v[PUT_LEASE].text, &put.lease) : CLI_OK;
+    if (code != CLI_OK) {
+        return code;
     }
     buf_init(&value, 0);
     if (from_stdin) {
@@ -109,7 +109,7 @@ static int run_put(struct cli *cli, const struct cli_args *args)
     put.key = PB_DATA(bytes_str(args->words[0]));
     put.value = PB_DATA(from_stdin ? buf_bytes(&value) : bytes_str(text));
     put.prev_kv = args->values[PUT_PREV_KV].set;
-    int code = v[PUT_TTL].set ? grant_lease(cli, v[PUT_TTL].number, &put.lease) : CLI_OK;
+    code = v[PUT_TTL].set ? grant_lease(cli, v[PUT_TTL].number, &put.lease) : CLI_OK;
     if (code == CLI_OK) {
         code = cli_call(cli, CLIENT_PUT, true, &put.base, &api__put_response__descriptor, &answer);
     }

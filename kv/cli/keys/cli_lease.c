@@ -15,6 +15,28 @@
 #define LEASE "lease %016" PRIx64
 #define OF_A_LEASE .group = "Leases and locks", .client = true
 
+/* The decimal id from JSON is also a valid hexadecimal one, which another client may have chosen.
+ * Only the cluster can tell which of the two the user means. Returns an exit code. */
+static int check_spelling(struct cli *cli, int64_t id, uint64_t decimal)
+{
+    struct Api__LeaseTimeToLiveRequest ttl = API__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    ttl.id = id;
+    const struct cli_question question = {
+        .path = CLIENT_LEASE_TTL,
+        .request = &ttl.base,
+        .answer = &api__lease_time_to_live_response__descriptor,
+    };
+    struct ProtobufCMessage *answer = NULL;
+    int code = cli_ask(cli, &question, &answer);
+    if (code == CLI_OK && ((struct Api__LeaseTimeToLiveResponse *) answer)->grantedttl == 0) {
+        return cli_fail(cli, CLI_USAGE,
+                        LEASE " was not found; lease ids are hexadecimal, so if this one is from "
+                              "JSON, give %016" PRIx64,
+                        id, decimal);
+    }
+    return code;
+}
+
 int cli_parse_lease(struct cli *cli, const char *text, int64_t *ret_id)
 {
     size_t digits = strspn(text, "0123456789abcdefABCDEF");
@@ -24,13 +46,13 @@ int cli_parse_lease(struct cli *cli, const char *text, int64_t *ret_id)
                         "list'",
                         text);
     }
+    const int64_t id = (int64_t) strtoull(text, NULL, 16);
     const uint64_t decimal = strtoull(text, NULL, 10);
-    if (decimal / LEASE_ID_MIN == 1) { /* It may also be the hexadecimal id of another client. */
-        cli_note("synod: note: lease ids are hexadecimal; if %s is from JSON, give %016" PRIx64,
-                 text, decimal);
+    int code = decimal / LEASE_ID_MIN == 1 ? check_spelling(cli, id, decimal) : CLI_OK;
+    if (code == CLI_OK) {
+        *ret_id = id;
     }
-    *ret_id = (int64_t) strtoull(text, NULL, 16);
-    return CLI_OK;
+    return code;
 }
 
 static int run_grant(struct cli *cli, const struct cli_args *args)
@@ -128,7 +150,9 @@ const struct cli_command cli_lease_ttl = {
     .name = "lease ttl",
     CLI_WORDS("ID", 1, 1, WORD_TEXT),
     .summary = "print how long a lease has left",
-    .description = "An expired lease is not an error. In JSON its TTL is -1.\n",
+    .description =
+        "An expired lease is not an error. In JSON its TTL is -1. An unknown ID that looks like\n"
+        "a decimal id from JSON exits with 2.\n",
     .examples = "  synod lease ttl 1f6c0a94d2e7b305 --keys\n",
     .flags = &keys_flag,
     .flags_count = 1,
