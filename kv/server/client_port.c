@@ -424,6 +424,8 @@ static void limit_buffers(const struct client_port *port, uv_tcp_t *tcp)
     ERR_IGNORE(setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent));
     if (limit < SMALL_BELOW && port->count >= limit / BYTES_PER_SPARED) {
         ERR_IGNORE(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &unread, sizeof unread));
+        /* A fixed buffer ends the kernel's tuning, which would also have widened the window. */
+        ERR_IGNORE(setsockopt(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, &unread, sizeof unread));
     }
 }
 

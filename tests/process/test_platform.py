@@ -1,6 +1,7 @@
 """Nodes on ordinary machines: late addresses, prepared and small disks, unusual file systems, and any openssl.cnf."""
 
 import contextlib
+import ctypes
 import os
 import re
 import shlex
@@ -364,3 +365,35 @@ def test_three_nodes_on_one_disk_of_256_mib_fill_it_and_recover():
         for i in c.ids:
             c[i].data_dir = f"{disk}/n{i}"
         fill_and_recover(c)
+
+
+def accepted_socket(pid, client):
+    """Returns a copy of the socket with which the process serves this client."""
+    pidfd_getfd = 438
+    pidfd = os.pidfd_open(pid)
+    try:
+        for number in os.listdir(f"/proc/{pid}/fd"):
+            fd = ctypes.CDLL(None).syscall(pidfd_getfd, pidfd, int(number), 0)
+            if fd < 0:
+                continue
+            with contextlib.suppress(OSError), socket.fromfd(fd, socket.AF_INET, socket.SOCK_STREAM) as end:
+                if end.getpeername() == client.getsockname():
+                    os.close(fd)
+                    return end.dup()
+            os.close(fd)
+    finally:
+        os.close(pidfd)
+    raise Skip("pidfd_getfd fails here")
+
+
+def test_a_small_node_opens_the_receive_window_as_far_as_its_fixed_buffer():
+    with Cluster(nodes=1, sections={"limits": {"memory_bytes": "960MiB"}}) as c, contextlib.ExitStack() as stack:
+        c.start()
+        for _ in range(33):  # The kernel still tunes the buffers of the first 30 connections.
+            client = stack.enter_context(socket.create_connection((c[1].host, c[1].client_port), PATIENCE))
+            client.sendall(b"GET /version HTTP/1.1\r\nHost: n1\r\n\r\n")
+            assert client.recv(4096)
+        with accepted_socket(c[1].pid, client) as end:
+            buffer = end.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
+            assert buffer > 256 << 10
+            assert end.getsockopt(socket.IPPROTO_TCP, socket.TCP_WINDOW_CLAMP) >= buffer // 3
