@@ -12,6 +12,7 @@
 #include "consensus/consensus.h"
 #include "kv/why/why_certificates.h"
 #include "kv/why/why_load.h"
+#include "kv/why/why_loopback.h"
 #include "proto/live.pb-c.h"
 #include "proto/pb.h"
 #include "proto/refusal.h"
@@ -22,6 +23,7 @@ enum {
     NAMES_BYTES_MAX = 1024,
     ALARM_BYTES_MAX = 128,
     SECOND_US = 1000 * 1000,
+    STARTING_US = 2 * SECOND_US, /* By default, peers try to reconnect at least once a second. */
     OLD_S = 12 * 3600,
     ELECTION_ROUND_TRIPS = 2, /* one for the pre-vote, and one for the vote */
 };
@@ -48,7 +50,7 @@ static const char *alarm_in(const char *error)
     return memmem(error, strnlen(error, ALARM_BYTES_MAX), "alarm:", strlen("alarm:"));
 }
 
-static const char *name_of(struct arena *arena, const Api__ConfigurationMember *m)
+const char *why_name(const Api__ConfigurationMember *m, struct arena *arena)
 {
     return m->name[0] == '\0' ? text_in(arena, "%u", m->id) : text_in(arena, "%.255s", m->name);
 }
@@ -110,18 +112,19 @@ static uint64_t credit(const struct why_quorum *q)
            (uint64_t) why_has_begun(q->witness) << 29 | q->heard;
 }
 
-static bool has_error(const Api__StatusResponse *status, const char *beginning)
+const char *why_error(const Api__StatusResponse *status, const char *beginning)
 {
-    bool found = false;
     for (size_t i = 0; i < u64_min(status->n_errors, ERRORS_MAX); i++) {
-        found = found || refusal_begins(status->errors[i], beginning);
+        if (refusal_begins(status->errors[i], beginning)) {
+            return status->errors[i];
+        }
     }
-    return found;
+    return NULL;
 }
 
 bool why_memory_full(const Api__StatusResponse *status)
 {
-    return has_error(status, REFUSAL_MEMORY);
+    return why_error(status, REFUSAL_MEMORY) != NULL;
 }
 
 struct why_quorum why_quorum(const struct why_views *views)
@@ -133,7 +136,7 @@ struct why_quorum why_quorum(const struct why_views *views)
         if (v->known != NULL) {
             const struct why_quorum q = quorum_at(v);
             best = best.witness == NULL || credit(&q) > credit(&best) ? q : best;
-            stuck += q.heard > q.voters / 2 && has_error(v->status, REFUSAL_STUCK);
+            stuck += q.heard > q.voters / 2 && why_error(v->status, REFUSAL_STUCK) != NULL;
             const Api__ConfigurationMember *self = why_member(v->known, v->known->node);
             memory_full |= self != NULL && votes(self) && why_memory_full(v->status);
         }
@@ -143,22 +146,27 @@ struct why_quorum why_quorum(const struct why_views *views)
     return best;
 }
 
+const char *why_not_begun(const struct why_view *view)
+{
+    if (waits(view)) {
+        return "the cluster is not bootstrapped: nodes without data are waiting for their disks, "
+               "or for 'synod cluster init'";
+    }
+    if (view->known->phase == API__CONFIGURATION_RESPONSE__PHASE__LISTENING) {
+        return "the cluster is not bootstrapped: its initial members are checking for an existing "
+               "cluster";
+    }
+    return "the cluster is not bootstrapped: all initial members must be running and connected";
+}
+
 static const char *leadership(const struct why_quorum *q, struct arena *arena)
 {
     if (q->serves) {
         return q->leaderless ? text_in(arena, "%.60s needs no leader", q->witness->known->engine)
-                             : text_in(arena, "leader %s", name_of(arena, q->leader));
-    }
-    if (waits(q->witness)) {
-        return "the cluster is not bootstrapped: nodes without data are waiting for their disks, "
-               "or for 'synod cluster init'";
-    }
-    if (q->witness->known->phase == API__CONFIGURATION_RESPONSE__PHASE__LISTENING) {
-        return "the cluster is not bootstrapped: its initial members are checking for an existing "
-               "cluster";
+                             : text_in(arena, "leader %s", why_name(q->leader, arena));
     }
     if (!why_has_begun(q->witness)) {
-        return "the cluster is not bootstrapped: all initial members must be running";
+        return why_not_begun(q->witness);
     }
     if (q->heard > q->voters / 2) {
         return "no leader: requests wait for an election";
@@ -213,7 +221,7 @@ const char *why_round_trips(const Api__ConfigurationResponse *known, struct aren
         const Api__ConfigurationMember *m = known->members[i];
         if (m->round_trip_us != 0 && why_hears(m)) {
             text = text_in(arena, "%s%s%s %s%s", text, text[0] == '\0' ? "" : ", ",
-                           name_of(arena, m), round_trip_of(arena, m),
+                           why_name(m, arena), round_trip_of(arena, m),
                            m->saturated ? " (saturated)" : "");
         }
     }
@@ -246,6 +254,27 @@ static void explain_memory(struct findings *list, const char *who, const struct 
     }
 }
 
+/* The disk's percentage counts the node's reserve as used, and leaves out the files of other
+ * programs. So it has no upper bound, and says nothing about who has filled the disk. */
+static void explain_space(struct findings *list, const char *who, const Api__StatusResponse *status)
+{
+    enum { MB = 1000 * 1000, WORTH_SHRINKING = 64 * MB };
+    static const char shrink[] = "delete keys, or drop old revisions with 'synod compact REV'";
+    if (status->synod_quota_percent >= WHY_NEARLY_FULL_PERCENT) {
+        findings_add(list, FINDING_WARNING, who,
+                     "the quota is %" PRIu64 " %% full, and at 100 %% the cluster refuses puts; %s",
+                     status->synod_quota_percent, shrink);
+    }
+    if (status->synod_disk_percent >= WHY_NEARLY_FULL_PERCENT) {
+        const bool large = status->dbsize >= WORTH_SHRINKING;
+        findings_add(list, FINDING_WARNING, who,
+                     "the disk is %" PRIu64 " %% full, and at 100 %% the cluster refuses puts; the "
+                     "store takes %s%.1f MB, so free other space on that disk%s%s",
+                     u64_min(status->synod_disk_percent, 100), large ? "" : "only ",
+                     (double) status->dbsize / MB, large ? ", " : "", large ? shrink : "");
+    }
+}
+
 /* The symptoms that another finding explains, and that are therefore left out. */
 struct explained {
     bool nospace;
@@ -269,7 +298,7 @@ static void explain_health(struct findings *list, const char *who, const struct 
                 "%.60s is active, so the cluster refuses writes; 'synod alarm list' says what to "
                 "do",
                 alarm);
-        } else if (strncmp(error, "catching up", 11) == 0) {
+        } else if (refusal_begins(error, WHY_CATCHING_UP)) {
             findings_add(list, FINDING_WARNING, who, "%.300s; wait before you stop another node",
                          error);
         } else if (refusal_begins(error, REFUSAL_STUCK)) {
@@ -283,7 +312,7 @@ static void explain_health(struct findings *list, const char *who, const struct 
                          "%.2000s; this node may stop at any time, so replace its data while the "
                          "others are sound: let it heal, or run 'synod member replace %s'; if "
                          "they are not, take a backup, and do not restart it",
-                         error, self == NULL ? "NAME" : name_of(list->arena, self));
+                         error, self == NULL ? "NAME" : why_name(self, list->arena));
         } else if (strcmp(error, REFUSAL_NO_LEADER) != 0 && strcmp(error, REFUSAL_MEMORY) != 0) {
             findings_add(list, FINDING_PROBLEM, who, "%.2000s; its log says what to do", error);
         }
@@ -297,13 +326,7 @@ static void explain_health(struct findings *list, const char *who, const struct 
                      "majority has decided; start the nodes that are down");
     }
     explain_memory(list, who, view);
-    uint64_t percent = u64_max(status->synod_quota_percent, status->synod_disk_percent);
-    if (percent >= WHY_NEARLY_FULL_PERCENT) {
-        findings_add(list, FINDING_WARNING, who,
-                     "the %s is %" PRIu64 " %% full, and at 100 %% the cluster refuses puts; "
-                     "delete keys, or drop old revisions with 'synod compact REV'",
-                     percent == status->synod_quota_percent ? "quota" : "disk", percent);
-    }
+    explain_space(list, who, status);
 }
 
 void why_health(struct findings *list, const char *who, const struct why_view *view)
@@ -321,7 +344,7 @@ void why_disconnected(struct findings *list, const char *who, const Api__Configu
     findings_add(list, FINDING_PROBLEM, who,
                  "no connection to %s at %.300s, although that node is running%s; check the log "
                  "for the reason, and make sure that its peer port is open",
-                 name_of(list->arena, m), m->peer, link_error(list->arena, m->link_error));
+                 why_name(m, list->arena), m->peer, link_error(list->arena, m->link_error));
 }
 
 /* ---- All nodes ---- */
@@ -354,7 +377,7 @@ static struct rumour rumour_of(const struct why_views *views, uint32_t id)
     return r;
 }
 
-static const struct why_view *view_of(const struct why_views *views, uint32_t id)
+const struct why_view *why_view_of(const struct why_views *views, uint32_t id)
 {
     for (const struct why_view *v = views->at; v < views->at + views->count; v++) {
         if (v->known != NULL && v->known->node == id) {
@@ -369,6 +392,7 @@ struct inquiry {
     struct why_quorum quorum;
     struct findings list;
     bool disk_hangs; /* at any node */
+    bool loopback;   /* Some members have a loopback address, and others do not. */
 
     /* The members that answer, or that a node hears. */
     const Api__ConfigurationMember *running[NODES_MAX];
@@ -439,7 +463,7 @@ static const char *names_on(const struct inquiry *in, uint32_t side, bool inside
     for (uint32_t i = 0; i < in->running_count; i++) {
         if ((in->side[i] == side) == inside) {
             text_add(&names, "%s%s", names.size == 0 ? "" : ", ",
-                     name_of(in->list.arena, in->running[i]));
+                     why_name(in->running[i], in->list.arena));
         }
     }
     const char *text = text_in(in->list.arena, "%.*s", (int) names.size, (const char *) names.data);
@@ -447,13 +471,43 @@ static const char *names_on(const struct inquiry *in, uint32_t side, bool inside
     return text;
 }
 
+/* Whether the member has started so recently that its links may not be up yet. */
+static bool is_starting(const struct inquiry *in, uint32_t id)
+{
+    const struct why_view *v = why_view_of(in->views, id);
+    return v != NULL && v->known->started_us != 0 &&
+           v->known->wall_us - v->known->started_us < STARTING_US;
+}
+
+static void explain_starting(struct inquiry *in, const char *who)
+{
+    findings_add(&in->list, FINDING_PROBLEM, who,
+                 "just started, and not yet in touch with all peers; ask again in a moment");
+}
+
+/* Whether all running members inside the side, or else all outside it, have just started. */
+static bool all_starting(const struct inquiry *in, uint32_t side, bool inside)
+{
+    for (uint32_t i = 0; i < in->running_count; i++) {
+        if ((in->side[i] == side) == inside && !is_starting(in, in->running[i]->id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Adds one finding for all the broken links between this side and the other running members. */
 static void explain_side(struct inquiry *in, uint32_t side)
 {
+    const bool starting = all_starting(in, side, true);
+    if (starting || all_starting(in, side, false)) {
+        explain_starting(in, names_on(in, side, starting));
+        return;
+    }
     uint64_t heard_us = 0;
     const char *error = "";
     for (uint32_t i = 0; i < in->running_count; i++) {
-        const struct why_view *v = view_of(in->views, in->running[i]->id);
+        const struct why_view *v = why_view_of(in->views, in->running[i]->id);
         for (uint32_t k = 0; v != NULL && k < in->running_count; k++) {
             const Api__ConfigurationMember *m = why_member(v->known, in->running[k]->id);
             if (m != NULL && (in->side[i] == side) != (in->side[k] == side)) {
@@ -480,17 +534,34 @@ static void explain_sides(struct inquiry *in)
     }
 }
 
+static const char *advice_on_absent(const struct inquiry *in, const struct rumour *r)
+{
+    if (!r->connected) {
+        return "start the node, or fix the network";
+    }
+    if (in->loopback) {
+        return "a connection to it is open, but it may be unable to connect back to a loopback "
+               "address";
+    }
+    return "a connection to it is still open, so look for a process or machine that hangs, or a "
+           "network that drops packets";
+}
+
 /* A member that has not answered the reader. */
 static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m)
 {
     struct findings *list = &in->list;
     const struct rumour r = rumour_of(in->views, m->id);
-    const char *who = name_of(list->arena, m);
+    const char *who = why_name(m, list->arena);
     if (m->invited) {
         findings_add(
             list, FINDING_WARNING, who,
             "invited, but no node has joined yet; run the command that 'synod member add' printed, "
             "or, after etcdctl's, 'synod serve --join' with its peer address");
+    } else if (r.heard && m->client[0] == '\0') {
+        findings_add(list, FINDING_WARNING, who,
+                     "connected, but the client address is not known yet; add it to --endpoints "
+                     "to see what this node waits for");
     } else if (r.heard) {
         findings_add(list, FINDING_WARNING, who,
                      "no response from %.300s, but its peers hear it; check the network path from "
@@ -502,9 +573,7 @@ static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m
                      r.heard_us == 0 && r.started_us != 0 ? " or earlier" : "",
                      link_error(list->arena, r.error),
                      r.beyond_log ? ", and it will need a snapshot" : "",
-                     r.connected ? "a connection to it is still open, so look for a process or "
-                                   "machine that hangs, or a network that drops packets"
-                                 : "start the node, or fix the network");
+                     advice_on_absent(in, &r));
     }
 }
 
@@ -518,14 +587,14 @@ static bool explain_link(struct findings *list, const char *who, const struct wh
         findings_add(list, FINDING_WARNING, who,
                      "the link to %s is saturated, or that node's disk cannot keep up; write "
                      "less, or give the link more bandwidth",
-                     name_of(list->arena, m));
+                     why_name(m, list->arena));
     }
     if (too_long) {
         findings_add(list, FINDING_WARNING, who,
                      "the timeouts are too short for the link to %s: a round trip takes %s, and "
                      "an election needs two within timing.election_ms (%" PRIu64 " ms); raise "
                      "that on all nodes, to ten round trips",
-                     name_of(list->arena, m), round_trip_of(list->arena, m), election_us / 1000);
+                     why_name(m, list->arena), round_trip_of(list->arena, m), election_us / 1000);
     }
     return m->saturated || too_long;
 }
@@ -534,7 +603,7 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
                             const struct why_view *view)
 {
     struct findings *list = &in->list;
-    const char *who = name_of(list->arena, self);
+    const char *who = why_name(self, list->arena);
     const Api__ConfigurationMember *own = why_member(view->known, self->id);
     const struct why_quorum seen = quorum_at(view);
     const uint32_t side = side_of(in, self->id);
@@ -558,13 +627,15 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
             continue; /* explain_absent or explain_side covers that member */
         }
         told++;
-        if (m->disconnected) {
+        if (is_starting(in, self->id) || is_starting(in, m->id)) {
+            explain_starting(in, is_starting(in, self->id) ? who : why_name(m, list->arena));
+        } else if (m->disconnected) {
             why_disconnected(list, who, m);
         } else {
             findings_add(list, FINDING_PROBLEM, who,
                          "no messages from %s%s, although that node is running; check the network "
                          "from there to here",
-                         name_of(list->arena, m), since(in, m->heard_us));
+                         why_name(m, list->arena), since(in, m->heard_us));
         }
     }
 }
@@ -584,16 +655,39 @@ static void add_findings(Api__WhyResponse *response, const struct findings *list
     }
 }
 
-Api__WhyResponse *why_explain(const struct why_views *views, struct arena *arena)
+/* A node has no cluster id before its bootstrap. If the cluster of `witness` does not list it under
+ * its id and name, it waits for another cluster, so its view gets a warning and stops counting. */
+static void drop_outsiders(struct findings *list, struct why_views *views,
+                           const struct why_view *witness)
 {
+    for (struct why_view *v = views->at; v < views->at + views->count; v++) {
+        if (v->known == NULL || why_has_begun(v) || !why_has_begun(witness)) {
+            continue;
+        }
+        const Api__ConfigurationMember *self = why_member(v->known, v->known->node);
+        const Api__ConfigurationMember *listed = why_member(witness->known, v->known->node);
+        if (self != NULL && (listed == NULL || strcmp(listed->name, self->name) != 0)) {
+            findings_add(list, FINDING_WARNING, why_name(self, list->arena),
+                         "not a member of this cluster, and waiting to bootstrap another; the "
+                         "node's log says what it waits for");
+            v->known = NULL;
+        }
+    }
+}
+
+Api__WhyResponse *why_explain(const struct why_views *given, struct arena *arena)
+{
+    struct why_views counted = *given;
+    const struct why_views *views = &counted;
     struct inquiry in = {.views = views, .quorum = why_quorum(views), .list.arena = arena};
     if (in.quorum.witness == NULL) {
         return NULL;
     }
+    drop_outsiders(&in.list, &counted, in.quorum.witness);
     const Api__ConfigurationResponse *known = in.quorum.witness->known;
     for (size_t i = 0; i < members_count(known); i++) {
         const uint32_t id = known->members[i]->id;
-        if (view_of(views, id) != NULL || rumour_of(views, id).heard) {
+        if (why_view_of(views, id) != NULL || rumour_of(views, id).heard) {
             in.side[in.running_count] = in.running_count;
             in.running[in.running_count++] = known->members[i];
         }
@@ -601,13 +695,15 @@ Api__WhyResponse *why_explain(const struct why_views *views, struct arena *arena
     for (const struct why_view *v = views->at; v < views->at + views->count; v++) {
         if (v->known != NULL) {
             join_sides(&in, v);
-            in.disk_hangs = in.disk_hangs || has_error(v->status, "the disk of the ");
+            in.disk_hangs = in.disk_hangs || why_error(v->status, WHY_DISK_HANGS) != NULL;
         }
     }
+    /* Members on one machine get along with a mix of addresses, so it is only a warning. */
+    in.loopback = why_loopback(&in.list, known, "");
     explain_quorum(&in);
     explain_sides(&in);
     for (size_t i = 0; i < members_count(known); i++) {
-        const struct why_view *view = view_of(views, known->members[i]->id);
+        const struct why_view *view = why_view_of(views, known->members[i]->id);
         if (view == NULL) {
             explain_absent(&in, known->members[i]);
         } else {

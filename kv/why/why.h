@@ -24,6 +24,10 @@ enum { WHY_VIEWS_MAX = 32, WHY_NEARLY_FULL_PERCENT = 80 };
     "give the node more memory, or delete keys with 'synod del KEY --prefix --in-parts' and then " \
     "run 'synod compact now'"
 
+/* How two errors of a Status response begin. */
+#define WHY_DISK_HANGS "the disk of the "
+#define WHY_CATCHING_UP "catching up"
+
 /* What one node has answered; borrowed. */
 struct why_view {
     const struct Api__StatusResponse *status;       /* it has a header */
@@ -57,10 +61,22 @@ struct why_quorum why_quorum(const struct why_views *views);
 const char *why_verdict(const struct why_quorum *q, struct arena *arena);
 
 /* The verdict and all findings, from the arena; it borrows from the views. NULL: no view counts. */
-struct Api__WhyResponse *why_explain(const struct why_views *views, struct arena *arena);
+struct Api__WhyResponse *why_explain(const struct why_views *given, struct arena *arena);
 
 /* Whether the cluster of the node with this view has begun. */
 bool why_has_begun(const struct why_view *view);
+
+/* Says what the bootstrap waits for, at a node whose cluster has not begun. */
+const char *why_not_begun(const struct why_view *view);
+
+/* Returns the view of the member with this id, or NULL. */
+const struct why_view *why_view_of(const struct why_views *views, uint32_t id);
+
+/* Returns the member's name, or its id if it has none, from the arena. */
+const char *why_name(const struct Api__ConfigurationMember *m, struct arena *arena);
+
+/* Returns the first of the node's errors that begins with these words, or NULL. */
+const char *why_error(const struct Api__StatusResponse *status, const char *beginning);
 
 /* The member with this id among those that a node knows; NULL: there is none. */
 const struct Api__ConfigurationMember *why_member(const struct Api__ConfigurationResponse *known,

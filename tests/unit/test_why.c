@@ -1,11 +1,13 @@
 /*
  * test_why.c - what `synod why`, `status` and `top` say about bad links, and which findings they
- * leave out.
+ * leave out. It also covers the cause that the command line adds to a failed call.
  */
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "kv/why/why.h"
+#include "kv/why/why_cause.h"
 #include "kv/why/why_certificates.h"
+#include "kv/why/why_loopback.h"
 #include "proto/live.pb-c.h"
 #include "proto/pb.h"
 #include "tests/support/test.h"
@@ -170,13 +172,20 @@ static struct why_view view_from(uint32_t id, const struct report *report)
     return (struct why_view) {&v->status, &v->known};
 }
 
-/* Returns the verdict, and each problem without its advice. A node without `hears` hears all. */
-static const char *problems(const struct report reports[5])
+/* A node without `hears` hears all. */
+static struct why_views views_from(const struct report reports[5])
 {
     struct why_views views = {.count = 5};
     for (uint32_t i = 0; i < views.count; i++) {
         views.at[i] = view_from(i + 1, &reports[i]);
     }
+    return views;
+}
+
+/* Returns the verdict, and each problem without its advice. */
+static const char *problems(const struct report reports[5])
+{
+    const struct why_views views = views_from(reports);
     const Api__WhyResponse *why = why_explain(&views, &arena);
     const char *text = why->verdict;
     for (size_t i = 0; i < why->n_findings && why->findings[i]->problem; i++) {
@@ -222,4 +231,145 @@ TEST(test_why_full_memory_explains_nospace_but_no_other_alarm)
         "|n1: memory is full");
     reports[4].errors[1] = "alarm:CORRUPT";
     assert_non_null(strstr(problems(reports), "n5: alarm"));
+}
+
+/* Returns all findings in full, one per line. */
+static const char *findings_of(const struct why_views *views)
+{
+    const Api__WhyResponse *why = why_explain(views, &arena);
+    const char *text = "";
+    for (size_t i = 0; i < why->n_findings; i++) {
+        text = text_in(&arena, "%s%s: %s\n", text, why->findings[i]->who, why->findings[i]->text);
+    }
+    return text;
+}
+
+#define assert_has(text, words) assert_non_null(strstr((text), (words)))
+#define KNOWN(views, i) ((Api__ConfigurationResponse *) (uintptr_t) (views).at[i].known)
+#define STATUS(views, i) ((Api__StatusResponse *) (uintptr_t) (views).at[i].status)
+
+static const struct report isolated[5] = {
+    {.hears = "1"}, {.hears = "2345"}, {.hears = "2345"}, {.hears = "2345"}, {.hears = "2345"}};
+static const struct report healthy[5] = {0};
+
+TEST(test_why_node_that_has_just_started_is_not_blamed_on_the_network)
+{
+    const struct why_views views = views_from(isolated);
+    KNOWN(views, 0)->started_us = 1;
+    KNOWN(views, 0)->wall_us = 150000;
+    assert_has(findings_of(&views), "n1: just started");
+    assert_null(strstr(findings_of(&views), "network"));
+    KNOWN(views, 1)->members[0]->answers = true; /* One link is up. */
+    assert_has(findings_of(&views), "n1: just started");
+    assert_null(strstr(findings_of(&views), "network"));
+    KNOWN(views, 0)->wall_us = 5000000;
+    assert_has(findings_of(&views), "check the network");
+}
+
+TEST(test_why_disk_that_others_have_filled_is_not_blamed_on_the_keys)
+{
+    const struct why_views views = views_from(healthy);
+    STATUS(views, 0)->synod_disk_percent = 12373;
+    STATUS(views, 0)->dbsize = 600000;
+    assert_string_equal(findings_of(&views),
+                        "n1: the disk is 100 % full, and at 100 % the cluster refuses puts; the "
+                        "store takes only 0.6 MB, so free other space on that disk\n");
+    STATUS(views, 0)->dbsize = 900000000;
+    assert_has(findings_of(&views), "delete keys");
+}
+
+TEST(test_why_member_without_a_client_address_is_not_said_to_be_silent)
+{
+    struct why_views views = views_from(healthy);
+    views.count = 4;
+    assert_has(findings_of(&views), "n5: connected, but the client address is not known yet");
+}
+
+TEST(test_why_node_that_waits_for_another_cluster_is_named)
+{
+    struct why_views views = views_from(healthy);
+    views.at[views.count++] = view_from(1, healthy);
+    STATUS(views, 5)->header->cluster_id = 0;
+    assert_string_equal(findings_of(&views), "");
+    KNOWN(views, 5)->members[0]->name = PB_TEXT("other");
+    assert_has(findings_of(&views), "other: not a member of this cluster");
+}
+
+TEST(test_why_loopback_counts_only_beside_another_kind_of_address)
+{
+    static const struct {
+        const char *first, *second;
+        bool told;
+    } cases[] = {
+        {"127.0.0.1:2380", "10.0.0.2:2380", true}, {"localhost:2380", "db2:2380", true},
+        {"[::1]:2380", "127.example:2380", true},  {"127.0.0.1:2380", "127.0.0.2:2380", false},
+        {"10.0.0.1:2380", "db2:2380", false},      {"127.0.0.1:2380", "", false},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct findings list = {.arena = &arena};
+        members[0].peer = PB_TEXT(cases[i].first);
+        members[1].peer = PB_TEXT(cases[i].second);
+        assert_int_equal(why_loopback(&list, &known, ""), cases[i].told);
+        assert_int_equal(strstr(finding(), "'synod member update n1 --peer HOST:2380") != NULL,
+                         cases[i].told);
+    }
+}
+
+TEST(test_why_loopback_replaces_the_blame_on_a_hung_process)
+{
+    struct why_views views = views_from(isolated);
+    views.count = 1;
+    assert_has(findings_of(&views), "hangs");
+    KNOWN(views, 0)->members[0]->peer = PB_TEXT("127.0.0.1:2380");
+    KNOWN(views, 0)->members[1]->peer = PB_TEXT("10.0.0.2:2380");
+    assert_null(strstr(findings_of(&views), "hangs"));
+}
+
+/* Returns why a call has failed at n1, or "". */
+static const char *cause(const struct report reports[5])
+{
+    const struct why_views views = views_from(reports);
+    const char *text = why_cause(&views, &arena);
+    return text == NULL ? "" : text;
+}
+
+TEST(test_why_cause_of_a_missing_quorum_tells_running_nodes_from_silent_ones)
+{
+    assert_string_equal(cause(isolated),
+                        "n1 is cut off from n2, n3, n4 and n5, so it has no quorum");
+    const struct report unheard[5] = {[2] = {.hears = "2345"}, isolated[3], isolated[4]};
+    assert_string_equal(cause(unheard), "n1 is cut off from n3, n4 and n5, so it has no quorum");
+    struct why_views views = views_from(isolated);
+    views.count = 4;
+    assert_string_equal(why_cause(&views, &arena),
+                        "n1 cannot reach n2, n3, n4 and n5, so it has no quorum");
+    views.count = 1;
+    STATUS(views, 0)->header->cluster_id = 0;
+    KNOWN(views, 0)->members[4]->disconnected = true;
+    assert_string_equal(why_cause(&views, &arena),
+                        "the cluster is not bootstrapped: all initial members must be running and "
+                        "connected, but n1 cannot reach n5");
+}
+
+TEST(test_why_cause_is_never_a_failure_that_the_cluster_tolerates)
+{
+    struct report reports[5] = {{.hears = "1345"}, [2] = {.errors = {"the disk of the log hangs"}}};
+    assert_string_equal(cause(healthy), "");
+    assert_string_equal(cause(reports), "");
+    reports[3] = reports[2];
+    assert_string_equal(cause(reports), "the disks of n3 and n4 hang");
+}
+
+TEST(test_why_cause_names_the_leader_or_the_trouble_of_the_node_itself)
+{
+    struct report reports[5] = {[4] = {.errors = {"the disk of the log hangs (5 s)"}}};
+    assert_string_equal(cause(reports), "the disk of n5 hangs");
+    reports[0] = reports[4];
+    assert_string_equal(cause(reports), "at n1, the disk of the log hangs (5 s)");
+    reports[0].errors[0] = "catching up: 3 MB of a snapshot from node 2";
+    assert_string_equal(cause(reports), "n1 is catching up: 3 MB of a snapshot from node 2");
+    assert_string_equal(cause((struct report[5]) {{.hears = "1234"}}),
+                        "n1 is cut off from the leader, n5");
+    members[0].ready = false;
+    assert_string_equal(cause(healthy), "n1 is catching up");
 }

@@ -11,7 +11,7 @@
 #include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/server/ticket.h"
-#include "kv/why/why.h"
+#include "kv/why/why_loopback.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
@@ -141,6 +141,23 @@ static bool join_command(struct order *o, bool tls, struct buf *out)
            (!tls || buf_printf(out, " --tls-dir " CLI_CERT_DIR) == OK);
 }
 
+/* The join command holds the members' addresses, so it is outdated once one of them has moved. */
+static void warn_of_loopback(struct cli *cli, const struct order *o)
+{
+    struct findings list = {.arena = &cli->arena};
+    if (!why_loopback(&list, o->after, o->request.peer)) {
+        return;
+    }
+    cli_flush(cli);
+    for (const struct finding *f = list.at; f < list.at + list.count; f++) {
+        cli_note("warning: %s: %s", f->who, cli_aimed(cli, f->text));
+    }
+    if (!o->request.dry_run) {
+        cli_note("After that, 'synod member replace %u' prints a new join command.",
+                 o->after->member);
+    }
+}
+
 static int tell(struct cli *cli, struct order *o)
 {
     bool invited = o->request.ticket.len > 0 && !o->request.dry_run;
@@ -176,6 +193,9 @@ static int tell(struct cli *cli, struct order *o)
             cli_print_bytes(cli, buf_bytes(&command));
             cli_print(cli, "\n");
         }
+    }
+    if (code == CLI_OK && o->request.ticket.len > 0) {
+        warn_of_loopback(cli, o);
     }
     buf_release(&command);
     return code;
