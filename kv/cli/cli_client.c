@@ -9,6 +9,7 @@
 #include "base/text/json.h"
 #include "base/text/shell.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/failure_cause.h"
 #include "kv/cli/terminal.h"
 #include "net/http/grpc.h"
 #include "proto/pb.h"
@@ -149,34 +150,30 @@ const char *cli_advice(struct cli *cli, const char *text)
     return "";
 }
 
-/* etcd's API has only "no leader" for a missing quorum, which misleads under Basic Paxos. The node
- * is asked for its engine by a client of its own, because another call would free the result. */
-static const char *cause_in_words(struct cli *cli, const struct client_result *result)
+/* Adds the cause to the text if a node could not serve, and returns the words for its refusal.
+ * etcd's API has only "no leader" for a missing quorum, which misleads under Basic Paxos. */
+static const char *add_cause(struct cli *cli, const struct client_result *result, struct buf *text)
 {
-    if (strcmp(result->text, REFUSAL_NO_LEADER) != 0 || result->endpoint < 0) {
+    const bool unavailable =
+        result->outcome == CLIENT_TIMED_OUT ||
+        (result->outcome == CLIENT_REFUSED && result->status == GRPC_UNAVAILABLE);
+    if (!unavailable || result->endpoint < 0) {
         return result->text;
     }
-    struct cli probe = {.env = cli->env,
-                        .timeout_ms = u64_min(cli->timeout_ms, 1000),
-                        .endpoints = {cli->endpoints[result->endpoint]},
-                        .endpoints_count = 1,
-                        .tls = cli->tls};
-    const Api__StatusRequest request = API__STATUS_REQUEST__INIT;
-    const Api__StatusResponse *status = NULL;
-    if (cli_connect(&probe) == CLI_OK) {
-        const struct client_request call = {.path = CLIENT_STATUS, .timeout_ms = probe.timeout_ms};
-        const struct client_result answer = cli_try(&probe, call, &request.base);
-        status = cli_unpack(cli, &answer, &api__status_response__descriptor);
+    const struct failure_cause cause =
+        failure_cause_find(cli_client_options(cli), (uint32_t) result->endpoint, &cli->arena);
+    if (cause.text != NULL) {
+        text_add(text, "%.1000s; ", cause.text); /* The outcome must still fit. */
     }
-    client_blocking_free(probe.client);
-    return status && strcmp(status->synod_engine, "paxos") == 0 ? "no quorum" : result->text;
+    const bool no_leader = strcmp(result->text, REFUSAL_NO_LEADER) == 0;
+    return cause.leaderless && no_leader ? "no quorum" : result->text;
 }
 
 /* What to say about a result that is not OK. */
 static void describe(struct cli *cli, const struct client_result *result,
                      const struct cli_question *question, struct buf *ret_text)
 {
-    const char *text = cause_in_words(cli, result);
+    const char *text = add_cause(cli, result, ret_text);
 
     /* The line begins with the program's name already. */
     size_t own = refusal_begins(result->text, REFUSAL_OWN) ? strlen(REFUSAL_OWN) : 0;
@@ -236,7 +233,11 @@ static int fail(struct cli *cli, const struct client_result *result,
         return cli_fail(cli, CLI_REFUSED,
                         "cannot decode the server's response; is this an etcd v3 server?");
     }
-    describe(cli, result, question, &cli->error);
+    if (result->cause == ERR_MISMATCH) { /* The text is from one_cluster_stays. */
+        text_add(&cli->error, "%s", result->text);
+    } else {
+        describe(cli, result, question, &cli->error);
+    }
     return cli_fail_error(cli, exit_of(result, question));
 }
 
