@@ -96,6 +96,7 @@ struct cli {
     struct cli_login login;
     struct tls_files tls;
     struct client_blocking *client; /* made by cli_connect */
+    uint64_t cluster_id;            /* the cluster to stay with, or 0: see one_cluster.h */
 };
 
 /* ---- cli_context.c ---- */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/one_cluster.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -40,6 +41,7 @@ static int find_members(struct cli *cli)
         return code;
     }
     const Api__MemberListResponse *list = (const Api__MemberListResponse *) answer;
+    cli->cluster_id = list->header == NULL ? 0 : list->header->cluster_id;
     for (size_t i = 0; i < list->n_members && i < CLIENT_ENDPOINTS_MAX; i++) {
         const Api__Member *m = list->members[i];
         if (m->islearner) {
@@ -239,6 +241,12 @@ struct verdict {
     bool moving; /* a compaction came in between */
 };
 
+static bool is_foreign(const struct cli *cli, const struct node *n)
+{
+    return n->answer != NULL &&
+           one_cluster_differs(n->is.status->header->cluster_id, cli->cluster_id);
+}
+
 /* Only hashes with the same compact revision say anything about each other. */
 static struct verdict judge(const struct cli *cli, const struct node *nodes)
 {
@@ -246,6 +254,7 @@ static struct verdict judge(const struct cli *cli, const struct node *nodes)
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         const Api__HashKVResponse *a = nodes[i].answer;
         uint32_t peers = 0;
+        v.differ |= is_foreign(cli, &nodes[i]); /* Two empty stores have equal hashes. */
         v.denied |= cli_is_denied(nodes[i].is.error) && (cli->guests >> i & 1) == 0;
         v.moving |= client_cause_of(nodes[i].is.error) == ERR_COMPACTED;
         for (uint32_t k = 0; a != NULL && k < cli->endpoints_count; k++) {
@@ -273,6 +282,8 @@ static void print_hashes(struct cli *cli, struct json *j, const struct node *nod
             json_u64(j, "hash", r->hash);
             json_i64(j, "compact_revision", r->compact_revision);
             json_end_object(j);
+        } else if (is_foreign(cli, &nodes[i])) {
+            cli_print(cli, ONE_CLUSTER_FOREIGN "\n");
         } else if (r->compact_revision < 0) {
             cli_print(cli, "member %" PRIu64 " has hash %" PRIu32 " (never compacted)\n", id,
                       r->hash);
@@ -313,6 +324,21 @@ static int print_verdict(struct cli *cli, const struct node *nodes, int64_t revi
     return v.differ || v.denied ? CLI_REFUSED : all ? CLI_OK : CLI_TIMED_OUT;
 }
 
+/* The hashes cover only the cluster of the endpoint that lists the members. */
+static int check_endpoints(struct cli *cli)
+{
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    if (cli->endpoints_count == 1) {
+        return CLI_OK;
+    }
+    const int code = cli_ask_status(cli, rows);
+    if (code != CLI_OK) {
+        return code;
+    }
+    const char *separate = one_cluster_compare(cli, rows, cli->endpoints_count);
+    return separate == NULL ? CLI_OK : cli_fail(cli, CLI_REFUSED, "%s", separate);
+}
+
 static int run_hash(struct cli *cli, const struct cli_args *args)
 {
     struct node nodes[CLIENT_ENDPOINTS_MAX];
@@ -320,7 +346,10 @@ static int run_hash(struct cli *cli, const struct cli_args *args)
     const struct cli_question question = {.path = CLIENT_HASH_KV,
                                           .request = &request.base,
                                           .answer = &api__hash_kvresponse__descriptor};
-    int code = find_members(cli);
+    int code = check_endpoints(cli);
+    if (code == CLI_OK) {
+        code = find_members(cli);
+    }
     for (uint32_t tries = 1; code == CLI_OK; tries++) {
         request.revision = args->values[0].set ? args->values[0].number : 0;
         code = await_revision(cli, nodes, &request.revision);

@@ -12,6 +12,7 @@
 #include "base/text/json.h"
 #include "consensus/configuration.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/one_cluster.h"
 #include "kv/config/config.h"
 #include "kv/why/why.h"
 #include "net/address.h"
@@ -289,7 +290,7 @@ static const char *describe_errors(struct cli *cli, const struct Api__StatusResp
     const struct {
         const char *name;
         uint64_t percent;
-    } levels[] = {{"quota", s->synod_quota_percent}, {"disk", s->synod_disk_percent},
+    } levels[] = {{"quota", s->synod_quota_percent}, {"disk", u64_min(s->synod_disk_percent, 100)},
                   {"memory", s->synod_memory_percent}};
     for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
         if (levels[i].percent >= WHY_NEARLY_FULL_PERCENT) {
@@ -341,6 +342,23 @@ static void add_row(struct cli *cli, struct cli_table *t, const char *name,
     cli_table_add(t, "%s%s%s", cli_size(cli, s->dbsize), errors[0] == '\0' ? "" : "  ! ", errors);
 }
 
+/* A ballot in the thousands after a few writes looks like a fault, so people get the reason. */
+static void explain_ballots(struct cli *cli, const struct cli_node_status *rows)
+{
+    enum { SURPRISING_ROUND = 1000 };
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        const Api__StatusResponse *s = rows[i].status;
+        if (s != NULL && strcmp(s->synod_engine, "paxos") == 0 &&
+            ballot_round(epoch_local(s->raftterm)) >= SURPRISING_ROUND) {
+            cli_advise(cli, cli_format(cli,
+                                       "TERM %s is a ballot (round.node). A restart skips about "
+                                       "1,000 rounds, so that no ballot is used twice.",
+                                       why_epoch(s, &cli->arena)));
+            return;
+        }
+    }
+}
+
 void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
 {
     struct cli_table t = cli_table_make(cli, status_heads, STATUS_COLUMNS, cli->endpoints_count);
@@ -362,6 +380,10 @@ void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
         }
     }
     cli_table_print(&t);
+    /* Scripts would take the line for a row, and a narrow terminal has no such column. */
+    if (cli->columns > 0 && memmem(cli->out.data, cli->out.size, " TERM ", 6) != NULL) {
+        explain_ballots(cli, rows);
+    }
 }
 
 static void print_round_trips(struct cli *cli, const struct cli_node_status *rows)
@@ -470,10 +492,12 @@ static void sort_rows(struct cli *cli, struct cli_node_status *rows)
 static int run_status(struct cli *cli, const struct cli_args *args)
 {
     struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    const uint32_t given = cli->endpoints_count;
     int code = cli_ask_members(cli, rows);
     if (code != CLI_OK) {
         return code;
     }
+    const char *separate = one_cluster_compare(cli, rows, given);
     if (!cli->endpoints_given || (cli->aim[COMMON_DIR] && !cli->aim[COMMON_ENDPOINTS])) {
         sort_rows(cli, rows);
     }
@@ -485,6 +509,10 @@ static int run_status(struct cli *cli, const struct cli_args *args)
     /* Scripts take every line between the first and the last for a row of the table. */
     if (!cli->json && (args->values[0].set || isatty(STDOUT_FILENO))) {
         print_round_trips(cli, rows);
+    }
+    if (separate != NULL) {
+        cli_print(cli, "%s", cli->json ? "" : ONE_CLUSTER_VERDICT "\n");
+        return cli_fail(cli, CLI_REFUSED, "%s", separate);
     }
     code = cli_print_quorum(cli, rows);
     const struct why_views views = cli_views(cli, rows);
@@ -499,14 +527,15 @@ const struct cli_command cli_status = {
         "Queries --endpoints, then the other members, and prints a row for each. The last line\n"
         "shows how many voters are connected and who leads. The exit code is 0 if the cluster can\n"
         "serve: it has a quorum, a leader if the engine uses one, and no active alarm. Otherwise\n"
-        "it is 1, or 3 or 4 if no endpoint responds.\n\n"
+        "it is 1, or 3 or 4 if no endpoint responds. Endpoints of different clusters give 1.\n\n"
         "CONFIG is the number of the node's configuration, and TERM the term or highest ballot\n"
         "(round.node) within it. LEADER is the id of the node that it follows. LAG counts the\n"
         "committed entries that it has not applied yet; '>log' means that the others have trimmed\n"
         "them. Nodes that have applied the same index have the same STATE HASH; while auth is on,\n"
         "only root sees it. SCRUB shows how far the node has reread its files. FORMAT shows the\n"
         "cluster's format and the newest that the node supports. A '!' introduces alarms, damage,\n"
-        "a hung disk, and a quota or disk that is 80% full.\n\n"
+        "a hung disk, and a quota or disk that is 80% full. Under Basic Paxos, a restart skips\n"
+        "about 1,000 rounds, so that no ballot is used twice.\n\n"
         "On a terminal, the round-trip times from each node to its peers follow the table. 'synod\n"
         "why' explains what is wrong. A narrow terminal gets fewer columns; -w table shows all.\n",
     .examples = "  synod status\n"

@@ -2,8 +2,10 @@
  * cli_why.c - `synod why`: asks the nodes, and prints what kv/why makes of their answers.
  */
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/one_cluster.h"
 #include "kv/why/why.h"
 #include "proto/live.pb-c.h"
+#include "proto/pb.h"
 
 static void print_words(struct cli *cli, const Api__WhyResponse *why)
 {
@@ -43,13 +45,42 @@ static void note_faults(struct cli *cli, const struct cli_node_status *rows)
     blob_unref(empty);
 }
 
+static void print_why(struct cli *cli, const Api__WhyResponse *why)
+{
+    if (cli->json) {
+        cli_print_json(cli, &why->base);
+    } else {
+        print_words(cli, why);
+    }
+}
+
+static void print_separate(struct cli *cli, const char *text)
+{
+    Api__Finding finding = API__FINDING__INIT;
+    Api__Finding *findings[] = {&finding};
+    Api__WhyResponse why = API__WHY_RESPONSE__INIT;
+    finding.problem = true;
+    finding.who = PB_TEXT("endpoints");
+    finding.text = PB_TEXT(text);
+    why.verdict = PB_TEXT(ONE_CLUSTER_VERDICT);
+    why.findings = findings;
+    why.n_findings = 1;
+    print_why(cli, &why);
+}
+
 static int run_why(struct cli *cli, const struct cli_args *args)
 {
     struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    const uint32_t given = cli->endpoints_count;
     int code = cli_ask_members(cli, rows);
     (void) args;
     if (code != CLI_OK) {
         return code;
+    }
+    const char *separate = one_cluster_compare(cli, rows, given);
+    if (separate != NULL) {
+        print_separate(cli, separate);
+        return CLI_REFUSED;
     }
     const struct why_views views = cli_views(cli, rows);
     const Api__WhyResponse *why = why_explain(&views, &cli->arena);
@@ -67,11 +98,7 @@ static int run_why(struct cli *cli, const struct cli_args *args)
     if (why->n_findings > 0) {
         note_faults(cli, rows);
     }
-    if (cli->json) {
-        cli_print_json(cli, &why->base);
-    } else {
-        print_words(cli, why);
-    }
+    print_why(cli, why);
     return why->serves && (why->n_findings == 0 || !why->findings[0]->problem) ? CLI_OK
                                                                                : CLI_REFUSED;
 }

@@ -2,6 +2,7 @@
 #include "kv/cli/keys/delete_parts.h"
 
 #include "kv/cli/keys/pager.h"
+#include "kv/cli/one_cluster.h"
 #include "proto/pb.h"
 #include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
@@ -23,9 +24,15 @@ static bool delete_page(struct cli *cli, struct pager *pager, const Api__RangeRe
         if (count > 1) {
             part.range_end = first + count < page->n_kvs ? page->kvs[first + count]->key : end;
         }
-        const struct client_result result = cli_try(cli, call, &part.base);
+        struct client_result result = cli_try(cli, call, &part.base);
         const Api__DeleteRangeResponse *answer =
             cli_unpack_to(&result, &api__delete_range_response__descriptor, &pager->arena);
+        if (answer != NULL && !one_cluster_stays(cli, answer->header, true, &result)) {
+            text_add(&cli->error, "the last part has deleted %lld keys in another cluster: ",
+                     (long long) answer->deleted);
+            *ret_failure = result;
+            return false;
+        }
         if (answer != NULL) {
             total->header = answer->header;
             total->deleted += answer->deleted;

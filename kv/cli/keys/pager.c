@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "kv/cli/one_cluster.h"
 #include "proto/pb.h"
 #include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
@@ -86,10 +87,14 @@ const Api__RangeResponse *pager_next(struct pager *p, struct cli *cli,
         if (!p->whole && !p->range->count_only) {
             p->range->limit = (int64_t) u64_min(p->keys, (uint64_t) (p->limit - p->read));
         }
-        const struct client_result result = cli_try(cli, call, &p->range->base);
+        struct client_result result = cli_try(cli, call, &p->range->base);
         arena_reset(&p->arena);
         const Api__RangeResponse *page =
             cli_unpack_to(&result, &api__range_response__descriptor, &p->arena);
+        if (!one_cluster_stays(cli, page == NULL ? NULL : page->header, false, &result)) {
+            *ret_failure = result;
+            return NULL;
+        }
         if (page != NULL) {
             p->read += (int64_t) page->n_kvs;
             p->done = !page->more || p->whole || page->n_kvs == 0 || page->header == NULL ||

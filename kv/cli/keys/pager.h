@@ -3,6 +3,7 @@
  *
  * Each page is a call of its own, so it has its own timeout and goes to another node if one fails.
  * A page that is too large for the server, or for the timeout, is read again in smaller ones.
+ * A page from another cluster than the first is a failure.
  */
 #ifndef SYNOD_KV_CLI_KEYS_PAGER_H
 #define SYNOD_KV_CLI_KEYS_PAGER_H

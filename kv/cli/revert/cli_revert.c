@@ -91,6 +91,7 @@ static int run_revert(struct cli *cli, const struct cli_args *args)
     /* Opening an archive takes long, and a key that changes meanwhile must be left alone too. */
     code = code != CLI_OK ? code : read_header(cli, range, &header);
     request.now = header.revision;
+    cli->cluster_id = header.cluster_id;
     if (code == CLI_OK && v[FROM].set) {
         code = cli_past_open(cli, v[FROM].text, target, &request.past);
     }

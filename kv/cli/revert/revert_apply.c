@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "base/text/text.h"
+#include "kv/cli/one_cluster.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -136,7 +137,9 @@ static bool send_steps(struct applier *a, const struct revert_step *steps, size_
     txn.n_success = count;
     *ret_result = cli_try(a->cli, call, &txn.base);
     const Api__TxnResponse *answer = cli_decode(a->cli, ret_result, &api__txn_response__descriptor);
-    if (answer == NULL || answer->n_responses != count) {
+    const Api__ResponseHeader *header = answer == NULL ? NULL : answer->header;
+    if (!one_cluster_stays(a->cli, header, a->options.write, ret_result) || answer == NULL ||
+        answer->n_responses != count) {
         return false;
     }
     for (size_t i = 0; i < count; i++) {
@@ -163,6 +166,27 @@ static void block_deleted_keys(struct applier *a)
             a->batch[i].seen = NO_REVISION;
         }
     }
+}
+
+/* Reports the failure of these steps, and returns the exit code. */
+static int fail(struct applier *a, const struct revert_step *steps, size_t count,
+                const struct client_result *result)
+{
+    enum { KEY_SHOWN_MAX = 200 };
+    struct buf *error = &a->cli->error;
+    cli_flush(a->cli);
+    if (result->cause == ERR_MISMATCH && result->unknown) {
+        const struct bytes key = steps[0].key;
+        text_add(error, "stopped after %" PRIu64 " keys, and the next %zu, from ", successes(a),
+                 count);
+        json_text(&(struct json) {.out = error}, NULL,
+                  bytes_of(key.data, u64_min(key.size, KEY_SHOWN_MAX)));
+        text_add(error, " on, may have been changed in another cluster: ");
+    } else if (a->options.write) {
+        text_add(error,
+                 "stopped after %" PRIu64 " keys; run it again for the rest: ", successes(a));
+    }
+    return cli_fail_result(a->cli, result);
 }
 
 /* A batch that the cluster refuses for its size, a permission or a lease that has just ended goes
@@ -199,13 +223,7 @@ static void write_batch(struct applier *a)
             report(a, s, ended ? LEASE_ENDED : large ? TOO_LARGE : DENIED);
             at++;
         } else {
-            cli_flush(a->cli);
-            if (a->options.write) {
-                text_add(&a->cli->error,
-                         "stopped after %" PRIu64 " keys; run it again for the rest: ",
-                         successes(a));
-            }
-            a->code = cli_fail_result(a->cli, &result);
+            a->code = fail(a, s, width, &result);
         }
     }
     a->count = a->bytes = 0;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "kv/cli/keys/pager.h"
+#include "kv/cli/one_cluster.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -84,6 +85,9 @@ static int fail_read(struct planner *p, const struct cursor *c, const struct cli
                         "; 'synod status' shows its revision",
                         revision);
     }
+    if (result->cause == ERR_MISMATCH) {
+        text_add(&p->cli->error, "nothing was changed: ");
+    }
     return cli_fail_result(p->cli, result);
 }
 
@@ -110,10 +114,12 @@ static bool has_ended(struct planner *p, int64_t lease)
                                             .timeout_ms = p->cli->timeout_ms,
                                             .endpoint = CLIENT_ANY};
         request.id = lease;
-        const struct client_result result = cli_try(p->cli, call, &request.base);
+        struct client_result result = cli_try(p->cli, call, &request.base);
         const Api__LeaseTimeToLiveResponse *answer =
             cli_decode(p->cli, &result, &api__lease_time_to_live_response__descriptor);
-        p->code = answer == NULL ? cli_fail_result(p->cli, &result) : CLI_OK;
+        if (answer == NULL || !one_cluster_stays(p->cli, answer->header, false, &result)) {
+            p->code = fail_read(p, &p->now, &result);
+        }
         p->lease = lease;
         p->lease_ended = answer != NULL && answer->ttl < 0;
     }

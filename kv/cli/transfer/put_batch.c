@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "kv/cli/one_cluster.h"
 #include "kv/cli/transfer/last_words.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -26,14 +27,24 @@ void put_batch_init(struct put_batch *b, struct cli *cli, bool trial, uint64_t t
     arena_init(&b->arena, BATCH_SIZE, BATCH_SIZE);
 }
 
-static struct client_result send_write(struct put_batch *b, const char *path,
-                                       const struct ProtobufCMessage *request)
+static struct client_result send_write(struct put_batch *b, const struct ProtobufCMessage *request)
 {
-    const struct client_request call = {.path = path,
+    const bool txn = request->descriptor == &api__txn_request__descriptor;
+    const struct client_request call = {.path = txn ? CLIENT_TXN : CLIENT_PUT,
                                         .write = true,
                                         .timeout_ms = b->cli->timeout_ms,
                                         .endpoint = CLIENT_ANY};
-    return cli_try(b->cli, call, request);
+    struct client_result result = cli_try(b->cli, call, request);
+    const Api__ResponseHeader *header = NULL;
+    if (txn) {
+        const Api__TxnResponse *r = cli_decode(b->cli, &result, &api__txn_response__descriptor);
+        header = r == NULL ? NULL : r->header;
+    } else {
+        const Api__PutResponse *r = cli_decode(b->cli, &result, &api__put_response__descriptor);
+        header = r == NULL ? NULL : r->header;
+    }
+    (void) one_cluster_stays(b->cli, header, !b->trial, &result); /* The result tells the caller. */
+    return result;
 }
 
 /* A single line goes as a plain put, because the largest values do not fit into a transaction. */
@@ -59,8 +70,7 @@ static struct client_result send_lines(struct put_batch *b, const struct key_lin
                    "synod import: stopped after at least %" PRIu64 " of %" PRIu64
                    " keys; it is safe to import the same input again\n",
                    b->progress.done, b->progress.total);
-    return count == 1 ? send_write(b, CLIENT_PUT, &requests[0].base)
-                      : send_write(b, CLIENT_TXN, &txn.base);
+    return send_write(b, count == 1 ? &requests[0].base : &txn.base);
 }
 
 /* Pads the key of the transaction's only delete, until the transaction has the size of a put. */
@@ -102,7 +112,7 @@ static struct client_result send_trial(struct put_batch *b, const struct key_lin
     if (padded) {
         pad_key(b, &lines[0], &txn);
     }
-    struct client_result result = send_write(b, CLIENT_TXN, &txn.base);
+    struct client_result result = send_write(b, &txn.base);
     if (padded &&
         result.cause == ERR_PERMISSION) { /* The size has passed, and the key is another. */
         result.outcome = CLIENT_OK;
@@ -120,9 +130,18 @@ static bool blames_lines(const struct client_result *result)
             result->cause == ERR_PERMISSION);
 }
 
-static int fail(struct put_batch *b, uint64_t line, const struct client_result *result)
+static int fail(struct put_batch *b, const struct key_line *lines, size_t count,
+                const struct client_result *result)
 {
-    if (!b->trial) {
+    const uint64_t line = lines[0].number;
+    if (result->cause == ERR_MISMATCH && b->trial) {
+        text_add(&b->cli->error, "nothing was written: ");
+    } else if (result->cause == ERR_MISMATCH) {
+        text_add(&b->cli->error,
+                 "stopped after %" PRIu64 " of %" PRIu64 " keys, and the next %zu (lines %" PRIu64
+                 " to %" PRIu64 ") were written to another cluster: ",
+                 b->progress.done, b->progress.total, count, line, lines[count - 1].number);
+    } else if (!b->trial) {
         text_add(&b->cli->error,
                  "stopped at line %" PRIu64 ", after %" PRIu64 " of %" PRIu64
                  " keys; it is safe to import the same input again: ",
@@ -152,7 +171,7 @@ static void flush(struct put_batch *b)
             width /= 2;
             b->count_max = result.cause == ERR_TOO_MANY_OPS ? width : b->count_max;
         } else {
-            b->code = fail(b, b->lines[at].number, &result);
+            b->code = fail(b, &b->lines[at], width, &result);
         }
     }
     b->count = 0;
