@@ -56,7 +56,9 @@ static int heal(struct server *s, int cause, struct error *error)
         error_advise(error,
                      "a member that 'etcdctl member add' has just added must start with "
                      "--initial-cluster-state existing; for an older member, mount its disk, or "
-                     "run 'etcdctl member remove' and 'etcdctl member add' first");
+                     "run 'etcdctl member remove' and 'etcdctl member add' first; for a store that "
+                     "is separate from that cluster, give a new --data-dir and another "
+                     "--initial-cluster-token");
         return cause;
     }
     if (facts.voters == 2) {
@@ -71,6 +73,10 @@ static int heal(struct server *s, int cause, struct error *error)
         error_advise(
             error, "%s",
             datadir_replace_advice(&s->dir, s->options->self.name, s->options->api.tls).text);
+        if (cause == ERR_EMPTY && facts.voters == 1) {
+            error_advise(error, "for a store that is separate from that cluster, give a new "
+                                "--data-dir, and another cluster.name in its configuration");
+        }
         return cause;
     }
     DIAG_ERROR("%s", error_line(error).text);

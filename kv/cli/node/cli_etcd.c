@@ -145,6 +145,11 @@ static int run_node(struct cli *cli, struct etcd_input *in)
         return cli_fail_error(cli, CLI_USAGE);
     }
     node.data_dir = folder;
+    struct node_card card;
+    node_card_load(&card, folder);
+    if (card.id != 0) {
+        etcd_note_other_members(in, &card.members);
+    }
     if (node.no_sync) {
         cli->env->stop_syncing();
         etcd_input_note(in, "--unsafe-no-fsync: this node does not sync its files, so a crash of "

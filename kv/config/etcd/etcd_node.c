@@ -7,6 +7,7 @@
 
 #include "base/hash/hash.h"
 #include "base/text/url.h"
+#include "consensus/configuration.h"
 #include "consensus/member_urls.h"
 #include "kv/config/etcd/etcd_translation.h"
 
@@ -260,6 +261,44 @@ static int translate_members(struct etcd_translation *t, enum etcd_data data)
     }
     translate_token(t);
     return existing ? translate_join(t, &c) : translate_bootstrap(t, &c);
+}
+
+static bool has_member(const struct configuration *c, const char *name)
+{
+    for (uint32_t i = 0; i < c->members.count; i++) {
+        if (strcmp(c->attributes[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only the names are read, because a list that does not apply must not stop the node. */
+void etcd_note_other_members(struct etcd_input *in, const struct configuration *members)
+{
+    struct etcd_translation t = {.in = in};
+    const struct etcd_value *v = etcd_value(&t, "initial-cluster");
+    const char *list = v->given ? v->text : "";
+    uint32_t listed = 0;
+    uint32_t known = 0;
+    for (char *entry; (entry = etcd_list_next(&t, &list)) != NULL;) {
+        if (entry[0] != '\0') {
+            entry[strcspn(entry, "=")] = '\0';
+            listed++;
+            known += has_member(members, entry);
+        }
+    }
+    if (listed == 0 || (known == listed && listed == members->members.count)) {
+        return;
+    }
+    const char *names = "";
+    for (uint32_t i = 0; i < members->members.count; i++) {
+        names = text_in(in->arena, "%s %s", names, members->attributes[i].name);
+    }
+    etcd_input_note(in,
+                    "%s lists other members, but applies only to a new cluster; this node "
+                    "continues with members%s, as its data says; see 'synod help member'",
+                    v->origin, names);
 }
 
 /* ---- Where the node listens */

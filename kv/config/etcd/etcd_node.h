@@ -7,6 +7,8 @@
 
 #include "kv/config/etcd/etcd_input.h"
 
+struct configuration;
+
 enum { ETCD_CLIENT_URLS_MAX = 256 }; /* characters of the advertised URLs */
 
 /* What the data directory holds. As in etcd, the flags --initial-* count only without a member. */
@@ -40,5 +42,8 @@ const char *etcd_data_dir(const struct etcd_input *in);
 
 /* May add notes to the input. Errors: ERR_INVALID, with a line in in->error. */
 MUST_USE int etcd_node_make(struct etcd_input *in, enum etcd_data data, struct etcd_node *ret_node);
+
+/* Adds a note if --initial-cluster names other members than those that the node's data has. */
+void etcd_note_other_members(struct etcd_input *in, const struct configuration *members);
 
 #endif

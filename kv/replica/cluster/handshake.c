@@ -144,6 +144,27 @@ static const char *engine_text(uint8_t id)
     return engine == NULL ? "unknown" : engine_name(engine);
 }
 
+/* A node that has data keeps the members that it began with. So if only one end has data, another
+ * configuration would not help, and the ids of the two ends say nothing about their addresses. */
+static int check_founders(const struct handshake *hs, const struct peer_hello *h, struct buf *why)
+{
+    const struct membership *members = &hs->ctx->options.consensus.members;
+    const bool begun = hs->formation->table.begun;
+    char old[MEMBERSHIP_TEXT_SIZE];
+    char new[MEMBERSHIP_TEXT_SIZE];
+    if (begun == h->configuration.begun || membership_equal(&h->members, members) ||
+        strcmp(h->name, hs->ctx->options.name) != 0) {
+        return OK;
+    }
+    return TEXT_FAIL(why, ERR_MISMATCH,
+                     "%s has the data of a cluster that began with members %s, and a list of "
+                     "members %s applies only to nodes without data; grow that cluster as 'synod "
+                     "help member add' describes, or move its data aside if it is not needed",
+                     begun ? "this node" : "the node there",
+                     membership_text(begun ? members : &h->members, old),
+                     membership_text(begun ? &h->members : members, new));
+}
+
 /* Checks that each end is at the address that the other end has for it. */
 static int check_places(const struct handshake *hs, const struct peer_hello *h, uint32_t dialled,
                         struct buf *why)
@@ -384,6 +405,9 @@ int handshake_receive(struct handshake *hs, const struct node_key *key,
                          hs->ctx->self);
     }
     int err = check_format(hs, hello, why);
+    if (err == OK) {
+        err = check_founders(hs, hello, why);
+    }
     if (err == OK) {
         err = check_places(hs, hello, dialled, why);
     }
