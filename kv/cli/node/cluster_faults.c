@@ -40,6 +40,8 @@ struct edit {
     const char *duration;        /* " for 5s", or "" */
     uint32_t groups[GROUPS_MAX]; /* the sets of nodes of a new partition */
     uint32_t groups_count;
+    const char *nodes[NODES_MAX]; /* the names of all nodes in the directory, also removed ones */
+    uint32_t nodes_count;
 };
 
 /* ---- The list ---- */
@@ -334,13 +336,12 @@ static int set_faults(struct edit *e, const struct cli_args *args)
 /* Resumes the node with this process, or all paused nodes if `only` is 0. */
 static int resume(const struct edit *e, uint32_t only)
 {
-    const struct targets *t = &e->targets;
     int code = CLI_OK;
-    for (uint32_t i = 0; i < t->count; i++) {
-        int64_t pid = cluster_pid(t->cluster, t->members[i].name);
+    for (uint32_t i = 0; i < e->nodes_count; i++) {
+        int64_t pid = cluster_pid(e->targets.cluster, e->nodes[i]);
         if (pid > 0 && (only == 0 || pid == only) && kill((pid_t) pid, SIGCONT) != 0 &&
             cluster_is_paused(pid)) {
-            code = cli_fail(e->cli, CLI_LOCAL, "this user may not resume %s", t->members[i].name);
+            code = cli_fail(e->cli, CLI_LOCAL, "this user may not resume %s", e->nodes[i]);
         }
     }
     return code;
@@ -425,6 +426,9 @@ static int run_fault(struct cli *cli, const struct cli_args *args)
     struct edit e = {.cli = cli, .id = (uint32_t) cli->env->seed};
     e.duration = ms == 0 ? "" : cli_format(cli, " for %gs", (double) ms / 1000);
     int code = cluster_open(&c, &args->values[FAULT_DIR]);
+    if (code == CLI_OK) { /* targets_init forgets the nodes that are no longer members. */
+        e.nodes_count = cluster_directories(&c, e.nodes);
+    }
     code = code != CLI_OK ? code : targets_init(&e.targets, &c);
     code = code != CLI_OK ? code : with_lock(&e, args, heals ? end_all : set_faults);
     code = code != CLI_OK || ms == 0 ? code : end_later(&e, ms);
