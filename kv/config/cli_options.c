@@ -151,14 +151,16 @@ fail(struct buf *error, const char *who, const char *format, ...)
     return ERR_INVALID;
 }
 
+#define DASH_ADVICE "put -- before an argument that starts with a dash, and all flags before the --"
+
 /* Returns advice for a flag that people know from other programs, or NULL. */
 static const char *habit_advice(const char *who, const struct cli_flag *flags, uint32_t count,
                                 const char *name)
 {
     const struct cli_flag *w = find_flag(flags, count, 'w');
     const bool formats = w != NULL && strcmp(w->name, "write-out") == 0;
-    if (name[1] >= '0' && name[1] <= '9') {
-        return "put -- before an argument that starts with a dash, and all flags before the --";
+    if ((name[1] >= '0' && name[1] <= '9') || strncmp(name, "---", 3) == 0) {
+        return DASH_ADVICE;
     }
     if (formats && (strcmp(name, "--json") == 0 || strcmp(name, "--format") == 0 ||
                     strcmp(name, "--output") == 0 || strcmp(name, "-o") == 0)) {
@@ -192,7 +194,7 @@ static int bad_flag(const char *who, const struct cli_flag *flags, uint32_t coun
                     flag->argument);
     }
     if (optopt == 0) { /* a longer word is cut and then resembles nothing */
-        (void) snprintf(name, sizeof name, "%.*s", (int) strcspn(word, "="), word);
+        (void) snprintf(name, sizeof name, "%.*s", (int) strcspn(word, "= \n"), word);
     }
     const char *advice = habit_advice(who, flags, count, name);
     if (advice != NULL) {
@@ -202,8 +204,10 @@ static int bad_flag(const char *who, const struct cli_flag *flags, uint32_t coun
         names[i] = flags[i].name;
     }
     const char *meant = suggest(name + strspn(name, "-"), names, count);
-    return meant == NULL ? fail(error, who, "unknown flag %s;", name)
-                         : fail(error, who, "unknown flag %s; did you mean --%s?", name, meant);
+    const char *value = strcmp(who, "synod put") == 0 ? " " DASH_ADVICE ";" : "";
+    return meant == NULL
+               ? fail(error, who, "unknown flag %s;%s", name, value)
+               : fail(error, who, "unknown flag %s; did you mean --%s?%s", name, meant, value);
 }
 
 static int bad_value(const char *who, const struct cli_flag *flag, const char *text,

@@ -154,6 +154,19 @@ def test_the_guides_line_converts_an_export_of_consul(c):
     assert exported(c) == [{"key": "app/", "value": ""}, {"key": "app/a", "value": "hi"}]
 
 
+@pytest.mark.needs("jq")
+def test_values_that_look_like_base64_are_kept_with_a_note_that_decodes_them(c):
+    seed = [{"key": "a", "value": "aGk="}, {"key": "b", "value": ""}, {"key": "c", "value": "ODA4MA=="}]
+    for text in lines([seed]), lines(seed):
+        result = c.cli("import", stdin=text)
+        assert result.returncode == OK and exported(c) == seed
+        advice = re.search("jq -c .*", result.stderr.decode())[0]
+        assert c.cli("import", stdin=subprocess.check_output(["sh", "-c", advice], input=text.encode())).stderr == b""
+        assert [row["value"] for row in exported(c)] == ["hi", "", "8080"]
+    for values in ["8080", "true"], ["0440"], ["aGk=", "not base64"], [""]:
+        assert c.cli("import", stdin=lines({"key": "k", "value": value} for value in values)).stderr == b""
+
+
 def test_arrays_and_pretty_printed_objects_keep_their_text(c):
     rows = many(300, '8080\n}{][\\"' * 30)  # Several chunks of input end inside these.
     for text in json.dumps(rows), json.dumps(rows, indent=2), "\n".join(json.dumps(row, indent=2) for row in rows):

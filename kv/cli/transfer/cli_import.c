@@ -39,6 +39,7 @@ struct importer {
     struct blob *largest; /* the largest row, or NULL */
     struct key_progress checked;
     uint64_t leased;
+    struct base64_guess guess;
 };
 
 static int keep_line(void *ctx, const struct key_line *line)
@@ -46,6 +47,7 @@ static int keep_line(void *ctx, const struct key_line *line)
     struct importer *im = ctx;
     const struct row_head head = {line->number, line->key.size};
     im->leased += line->leased;
+    base64_guess_add(&im->guess, line, &im->cli->scratch);
     if (line->leased && im->skip_leased) {
         return OK;
     }
@@ -186,6 +188,11 @@ static int run_import(struct cli *cli, const struct cli_args *args)
                  im.leased == 1 ? "" : "s",
                  im.skip_leased ? "are left out"
                                 : "get no lease and never expire (--skip-leased leaves them out)");
+    }
+    if (code == CLI_OK && base64_guess_filter(&im.guess) != NULL) {
+        cli_note("synod import: note: the values look like base64, as in a file for Consul, but "
+                 "are stored as they are; to decode them, import the output of: jq -c '%s'",
+                 base64_guess_filter(&im.guess));
     }
     if (code == CLI_OK && im.checked.done > 0) {
         code = im.dry_run ? check_alarms(cli) : send_all(&im, false);

@@ -3,6 +3,7 @@
  */
 #include "kv/cli/transfer/key_lines.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
@@ -100,6 +101,40 @@ static bool decode_base64(struct arena *arena, struct bytes *data)
     return padding <= 2 && 2 * padding == bits_count;
 }
 
+/* Short numbers and words often decode to valid UTF-8 by chance, but seldom begin with ASCII. */
+static bool looks_like_text(struct bytes data)
+{
+    enum { CONVINCING_SIZE = 8 };
+    for (size_t i = 0; i < data.size; i++) {
+        if (iscntrl(data.data[i]) && !isspace(data.data[i])) {
+            return false;
+        }
+    }
+    return data.size > 0 && json_is_utf8(data) &&
+           (data.size >= CONVINCING_SIZE || data.data[0] < 0x80);
+}
+
+void base64_guess_add(struct base64_guess *g, const struct key_line *line, struct arena *scratch)
+{
+    struct bytes value = line->value;
+    if (g->refuted || value.size == 0) {
+        return;
+    }
+    arena_reset(scratch);
+    g->refuted = line->decoded || !decode_base64(scratch, &value);
+    g->in_array = line->in_array;
+    g->values++;
+    g->texts += !g->refuted && looks_like_text(value);
+}
+
+const char *base64_guess_filter(const struct base64_guess *g)
+{
+    if (g->refuted || g->values == 0 || 2 * g->texts < g->values) {
+        return NULL;
+    }
+    return g->in_array ? ".[] | " FROM_CONSUL : FROM_CONSUL;
+}
+
 static int read_field(struct reader *r, const json_t *object, enum field field, struct bytes *data)
 {
     const json_t *text = json_object_get(object, fields[field]);
@@ -142,6 +177,8 @@ static int take_object(struct reader *r, json_t *object)
         }
     }
     struct key_line line = {.number = r->number,
+                            .in_array = r->place != AT_TOP,
+                            .decoded = json_object_get(object, fields[FIELD_VALUE]) == NULL,
                             .leased = json_object_get(object, fields[FIELD_LEASE]) != NULL};
     arena_reset(&r->decoded);
     int err = read_field(r, object, FIELD_KEY, &line.key);
