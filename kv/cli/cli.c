@@ -107,6 +107,7 @@ static int unknown_command(struct cli *cli, int argc, char **argv)
         {"delete", "del"},
         {"rm", "del"},
         {"list", "ls"},
+        {"keys", "ls"},
         {"move-leader", "member lead"},
         {"compare", "synod-sim compare"},
         {"run", "synod-sim run"},

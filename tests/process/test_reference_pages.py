@@ -26,6 +26,10 @@ def help_of(program, *words):
     return subprocess.check_output([Path(SYNOD).with_name(program), *words], text=True)
 
 
+def listing(program):
+    return re.sub(r"First steps:\n(  .*\n)+", "", help_of(program, "--help"))
+
+
 def section(title, text):
     return f"\n## {title}\n\n```text\n{text.rstrip()}\n```\n"
 
@@ -36,7 +40,7 @@ def index(title, program, commands):
 
 
 def test_the_page_has_every_command_of_synod():
-    overview, ending = help_of("synod", "help").split("First steps:")
+    overview = listing("synod")
     client_flags = re.search(r"^ +--endpoints .*\n(?: .*\n)+", help_of("synod", "help", "put"), re.M)[0]
     made = details = ""
     for title, lines in re.findall(r"^(\w.*):\n((?:  .*\n)+)", overview, re.M):
@@ -52,12 +56,12 @@ def test_the_page_has_every_command_of_synod():
             if client_flags in text:
                 details += "\nIt takes the [client flags](#client-flags).\n"
     made += section("Client flags", client_flags)
-    made += "\n## Exit codes\n\n" + re.search(r"Exit codes: ((?:.+\n)+)", ending)[1]
+    made += "\n## Exit codes\n\n" + re.search(r"Exit codes: ((?:.+\n)+)", overview)[1]
     check_page("docs/reference/commands.md", made + details + section("synod-bench", help_of("synod-bench", "--help")))
 
 
 def test_the_page_has_every_command_of_the_simulator():
-    commands = COMMAND.findall(help_of("synod-sim", "--help").split("First steps:")[0])
+    commands = COMMAND.findall(listing("synod-sim"))
     details = (section(f"synod-sim {name}", help_of("synod-sim", name, "--help")) for name, _ in commands)
     check_page("docs/reference/simulator-commands.md", index("Commands", "synod-sim", commands) + "".join(details))
 

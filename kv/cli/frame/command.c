@@ -54,6 +54,7 @@ void cli_help_overview(const struct cli_program *p, const char *word, struct buf
     if (word == NULL) {
         text_add(out, "%s - %s\n\nUsage: %s COMMAND [ARGUMENT...] [FLAG...]\n", p->name, p->summary,
                  p->name);
+        text_add(out, "\nFirst steps:\n%s", p->first_steps);
     }
     for (const struct cli_command *const *c = p->commands; *c != NULL; c++) {
         if (word == NULL && strcmp(group, (*c)->group) != 0) {
@@ -65,7 +66,7 @@ void cli_help_overview(const struct cli_program *p, const char *word, struct buf
         }
     }
     if (word == NULL) {
-        text_add(out, "\nFirst steps:\n%s\n%s\n", p->first_steps, p->exit_codes);
+        text_add(out, "\n%s\n", p->exit_codes);
         text_add(out, "'%s help COMMAND' or '%s COMMAND --help' shows flags and examples.\n",
                  p->name, p->name);
     }

@@ -54,7 +54,7 @@ struct cli_command {
 
 struct cli_program {
     const char *name, *summary;
-    const char *first_steps, *exit_codes;      /* These texts end the overview, and may be NULL. */
+    const char *first_steps, *exit_codes;      /* These begin and end the overview, if any. */
     const struct cli_command *const *commands; /* The list ends with NULL. */
     const struct cli_flag *common; /* Clients take all of these, and other commands the first. */
     uint32_t common_count;
