@@ -39,7 +39,16 @@ void trigger_release(struct trigger *t)
     t->fired = NULL;
 }
 
-/* Behind those of the same time. */
+/* Of equal times, the end of a fault goes before other steps, which it would otherwise undo. */
+static bool goes_before(const struct trigger_due *a, const struct trigger_due *b)
+{
+    if (a->at_us != b->at_us) {
+        return a->at_us < b->at_us;
+    }
+    return a->origin == TRIGGER_END && b->origin != TRIGGER_END;
+}
+
+/* Adds a step after all that it does not go before. */
 static void add(struct trigger *t, const struct trigger_due *due)
 {
     if (t->pending_count == TRIGGER_PENDING_MAX) {
@@ -50,7 +59,7 @@ static void add(struct trigger *t, const struct trigger_due *due)
         t->pending = xcalloc(TRIGGER_PENDING_MAX, sizeof *t->pending);
     }
     uint32_t at = t->pending_count++;
-    for (; at > 0 && t->pending[at - 1].at_us <= due->at_us; at--) {
+    for (; at > 0 && !goes_before(due, &t->pending[at - 1]); at--) {
         t->pending[at] = t->pending[at - 1];
     }
     t->pending[at] = *due;
@@ -73,11 +82,11 @@ bool trigger_next(struct trigger *t, uint64_t now_us, struct trigger_due *ret_du
     if (at_us == UINT64_MAX || at_us > now_us) {
         return false;
     }
-    if (step_due(t) > at_us) {
+    const struct trigger_due timed = {.at_us = step_due(t), .origin = t->next};
+    if (t->pending_count > 0 && goes_before(&t->pending[t->pending_count - 1], &timed)) {
         *ret_due = t->pending[--t->pending_count];
         return true;
     }
-    /* Of equal times the step of the scenario goes first. */
     *ret_due = (struct trigger_due) {at_us, t->scenario->steps[t->next], t->next};
     t->next++;
     skip_conditions(t);
@@ -274,8 +283,13 @@ void trigger_undo(struct trigger *t, const struct scenario_step *step, uint32_t 
     struct scenario_step end;
     if (scenario_undo(step, node, &end)) {
         end.at_us = now_us + step->for_us;
-        add(t, &(struct trigger_due) {end.at_us, end, TRIGGER_END});
+        trigger_end(t, &end);
     }
+}
+
+void trigger_end(struct trigger *t, const struct scenario_step *end)
+{
+    add(t, &(struct trigger_due) {end->at_us, *end, TRIGGER_END});
 }
 
 uint32_t trigger_leader(const struct trigger *t)

@@ -86,7 +86,8 @@ void trigger_event(struct trigger *t, const struct trace_event *event);
 void trigger_write(struct trigger *t, uint64_t now_us);
 void trigger_down(struct trigger *t, uint32_t node, uint64_t now_us);
 
-/* The next step that is due at now_us or before, in the order of time; false: none. */
+/* The next step that is due at now_us or before, in the order of time; false: none. Of equal times,
+ * the ends of faults come first, then the steps at a time, and then those with a condition. */
 bool trigger_next(struct trigger *t, uint64_t now_us, struct trigger_due *ret_due);
 uint64_t trigger_due(const struct trigger *t);
 
@@ -94,6 +95,9 @@ uint64_t trigger_due(const struct trigger *t);
  * if it has an end, that is due for_us later. */
 void trigger_undo(struct trigger *t, const struct scenario_step *step, uint32_t node,
                   uint64_t now_us);
+
+/* Makes a step that ends a fault due at its at_us. */
+void trigger_end(struct trigger *t, const struct scenario_step *end);
 
 /* The leader as the trace shows it; 0: none known. Leaderless engines: always 0. */
 uint32_t trigger_leader(const struct trigger *t);

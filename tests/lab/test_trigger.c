@@ -211,11 +211,21 @@ TEST(test_trigger_ends_are_due_like_steps)
     assert_int_equal(due.step.kind, STEP_ISOLATE);
     trigger_undo(&trigger, &due.step, SCENARIO_NODE_ALL, SECOND);
     assert_int_equal(trigger_due(&trigger), SECOND + SECOND / 2);
-    /* At one time the scenario's own step goes first. */
-    assert_due(UINT64_MAX, "1.5s rejoin all; 3s heal; 3s restart 4");
+    /* At one time the end of a fault goes first. */
+    assert_due(UINT64_MAX, "1.5s rejoin all; 3s restart 4; 3s heal");
     /* What has no end adds nothing. */
     trigger_undo(&trigger, &scenario.steps[2], 0, 9 * SECOND);
     assert_int_equal(trigger_due(&trigger), UINT64_MAX);
+    end();
+}
+
+TEST(test_trigger_end_goes_before_a_condition_that_was_due_first)
+{
+    begin("at 2s crash 1 for 1s\nwhen stops 4 after 2s crash 1\nat 3s crash 2\n");
+    trigger_down(&trigger, 4, SECOND);
+    assert_due(2 * SECOND, "2s crash 1 for 1s");
+    trigger_undo(&trigger, &scenario.steps[1], 1, 2 * SECOND);
+    assert_due(UINT64_MAX, "3s restart 1; 3s crash 2; 3s crash 1");
     end();
 }
 
