@@ -5,9 +5,10 @@
  * Loop thread only.
  *
  * Of a struct link_state that is zero, a link is as the machine has it. Connections break when a
- * cut ends. A delay is drawn for each chunk of bytes, in order. A lost packet is a stall of 200 ms
- * (TCP's least time-out), doubling when it is lost again, and a reset of the connection after the
- * fifth in a row. clog_until_us is uv_hrtime / 1000 here. Nothing is duplicated.
+ * cut ends. A delay is drawn for each chunk of bytes, in order. With fast_retransmit, a lost chunk
+ * is repaired as in tcp_loss.h. Otherwise it is a stall of 200 ms (TCP's least time-out), doubling
+ * when it is lost again, and a reset of the connection after the fifth in a row.
+ * clog_until_us is uv_hrtime / 1000 here. Nothing is duplicated.
  */
 #ifndef SYNOD_LAB_REAL_LINK_H
 #define SYNOD_LAB_REAL_LINK_H

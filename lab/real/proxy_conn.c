@@ -20,6 +20,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "lab/real/proxy_internal.h"
+#include "lab/run/tcp_loss.h"
 #include "net/port.h"
 
 /* A socket that takes no more is tried again after this: what libuv is given to write could not be
@@ -51,6 +52,8 @@ struct way {
     struct chunk *first; /* all that wait */
     struct chunk *last;
     struct chunk *unsent; /* the first of them that the line has not sent */
+    struct chunk *lost_tail; /* This chunk was lost, and no later one has shown that; or NULL. */
+    struct tcp_sender sender;
     bool reading, ended;
 };
 
@@ -110,6 +113,7 @@ static void pop(struct way *w)
     w->first = k->next;
     w->last = w->first == NULL ? NULL : w->last;
     w->unsent = w->unsent == k ? w->first : w->unsent;
+    w->lost_tail = w->lost_tail == k ? NULL : w->lost_tail;
     uint64_t left = k->size - k->offset;
     free(k);
     release_held(w, left);
@@ -186,6 +190,27 @@ static uint64_t draw(struct rng *rng, struct scenario_span span)
     return span.max == 0 ? 0 : rng_between(rng, span.min, span.max);
 }
 
+/* Returns how long losses delay a chunk that leaves at left_us. It may reveal an earlier loss. */
+static uint64_t draw_repair(struct way *w, struct chunk *k, uint64_t left_us)
+{
+    struct proxy_link *link = w->conn->link;
+    const struct scenario_span delay = link->state.delay;
+    const struct tcp_packet packet = {.left_us = left_us,
+                                      .round_trip_us = delay.min + delay.max,
+                                      .loss_permyriad = link->state.loss_permyriad};
+    const struct tcp_fate fate = tcp_send(&w->sender, proxy_rng(link->proxy), packet);
+    link->stats.stalls += fate.losses;
+    if (fate.saved_us != 0 && w->lost_tail != NULL) {
+        w->lost_tail->due_us -= fate.saved_us;
+        w->lost_tail = NULL;
+    }
+    if (fate.is_tail) {
+        w->lost_tail = k;
+    }
+    k->broken = fate.breaks;
+    return fate.delay_us;
+}
+
 /* The line sends a chunk: when does it arrive? */
 static void send_chunk(struct way *w, struct chunk *k, uint64_t now_us)
 {
@@ -197,6 +222,11 @@ static void send_chunk(struct way *w, struct chunk *k, uint64_t now_us)
     if (link->state.rate > 0) {
         w->line->free_us = now_us + k->size * 1000000 / link->state.rate;
         arrives_us = w->line->free_us;
+    }
+    if (link->state.fast_retransmit) {
+        k->due_us = arrives_us + draw_repair(w, k, arrives_us);
+        k->due_us += draw(rng, link->state.delay);
+        return;
     }
     arrives_us += draw(rng, link->state.delay);
     while (link->state.loss_permyriad > 0 && rng_chance(rng, link->state.loss_permyriad, 10000)) {

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "lab/real/real_internal.h"
+#include "lab/scenario/scenario_version.h"
 
 enum {
     SLOW_RUN_US = 2000, /* a slow node makes a turn in this, then stands still */
@@ -28,6 +29,7 @@ struct link_state real_link_default(const struct scenario *s)
         state.loss_permyriad = s->loss_permyriad;
     }
     state.rate = s->link_rate;
+    state.fast_retransmit = scenario_rules(s)->loss_as_tcp;
     scenario_release(&plain);
     return state;
 }

@@ -6,6 +6,7 @@
  *     run_require.c   what must have happened for the run to count
  *     run_step.c      steps of the scenario
  *     run_effect.c    which of them have acted
+ *     run_overlap.c   which faults are in force
  *     run_workloads.c passes phases, steps and answers on to the workloads
  */
 #ifndef SYNOD_LAB_RUN_RUN_INTERNAL_H
@@ -15,6 +16,7 @@
 #include "lab/run/core/run_ledger.h"
 #include "lab/run/core/run_outage.h"
 #include "lab/run/run_effect.h"
+#include "lab/run/run_overlap.h"
 #include "lab/run/workloads/workload.h"
 
 enum { WORKLOADS_MAX = 8 };
@@ -28,6 +30,7 @@ struct director {
     struct availability availability;
     struct workload *workloads[WORKLOADS_MAX + 1]; /* in the order of their turns, and then NULL */
     struct run_steps steps;
+    struct run_overlaps overlaps;
     uint64_t warm_up_us;     /* when the warm-up ends; UINT64_MAX once it has */
     uint64_t ask_us;         /* PHASE_SETTLE: when nodes are asked how they are */
     bool awaits_voters;      /* the script has `expect voters`, and has not missed it yet */

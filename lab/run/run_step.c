@@ -6,6 +6,7 @@
 #include "lab/run/run_internal.h"
 #include "lab/scenario/roles.h"
 #include "lab/scenario/scenario_step.h"
+#include "lab/scenario/scenario_version.h"
 
 enum need { ANY_NODE, NODE_UP, NODE_DOWN };
 
@@ -100,28 +101,11 @@ static void join(struct run *r, uint32_t from, uint32_t to)
     }
 }
 
+/* Gives a link the state that its faults add up to, after `step` has changed them. */
 static void change_link(struct run *r, const struct scenario_step *step, uint32_t from, uint32_t to)
 {
-    struct link_state *state = &r->links[from][to];
     availability_link_changes(r->availability, from, to);
-    switch (step->kind) {
-    case STEP_CUT:
-    case STEP_ISOLATE:
-    case STEP_PARTITION:
-        state->cut = true;
-        break;
-    case STEP_CLOG:
-        state->clog_until_us = u64_max(state->clog_until_us, run_now(r) + step->for_us);
-        break;
-    case STEP_QUALITY:
-        state->delay = step->delay;
-        state->loss_permyriad = step->loss_permyriad;
-        state->duplicate_permyriad = step->duplicate_permyriad;
-        state->rate = step->rate != 0 ? step->rate : r->world->link.rate;
-        state->mtu = step->mtu;
-        state->reorder = scenario_reorders(r->scenario, step);
-        break;
-    default:
+    if (!overlap_link(r, from, to, &r->links[from][to])) {
         join(r, from, to);
         return;
     }
@@ -130,7 +114,8 @@ static void change_link(struct run *r, const struct scenario_step *step, uint32_
     apply_link(r, from, to);
 }
 
-static void link_step(struct run *r, const struct scenario_step *step, uint32_t node)
+static void link_step(struct run *r, const struct scenario_step *step, enum step_cause cause,
+                      uint32_t node)
 {
     static const uint8_t counts[STEP_KINDS] = {[STEP_CUT] = COUNT_CUTS,
                                                [STEP_ISOLATE] = COUNT_ISOLATIONS,
@@ -145,8 +130,10 @@ static void link_step(struct run *r, const struct scenario_step *step, uint32_t 
         }
     }
     if (scenario_step_harms(step->kind)) {
+        (void) overlap_begin(r, step, 0, effect.links); /* The trigger brings its end. */
         note_pending(r, node, step, effect);
     } else {
+        overlap_end(r, step->kind, cause, effect.links);
         note(r, node, step, effect.counter);
     }
     for (uint32_t a = 1; a <= r->scenario->nodes; a++) {
@@ -163,12 +150,27 @@ static void link_step(struct run *r, const struct scenario_step *step, uint32_t 
 static bool stop_node(struct run *r, const struct scenario_step *step, uint32_t node)
 {
     bool power = step->kind == STEP_POWER_LOSS;
+    uint64_t down_until_us = overlap_until_us(r, step->kind, node);
+    uint64_t until_us = overlap_begin(r, step, node, run_link_bit(node, node));
     if (!r->nodes[node].up) {
-        return false;
+        bool prolongs = scenario_rules(r->scenario)->faults_add_up && down_until_us != 0 &&
+                        until_us > down_until_us;
+        if (prolongs) {
+            run_effect_seen(r);
+        }
+        return prolongs;
     }
     note(r, node, step, power ? COUNT_POWER_LOSSES : COUNT_CRASHES);
     r->world->ops->stop(r->world, node, power);
     return true;
+}
+
+static void restart_node(struct run *r, enum step_cause cause, uint32_t node)
+{
+    overlap_end(r, STEP_RESTART, cause, run_link_bit(node, node));
+    if (overlap_until_us(r, STEP_RESTART, node) == 0) {
+        run_start_node(r, node);
+    }
 }
 
 /* See scenario_undo. */
@@ -178,12 +180,37 @@ static bool ends_fault(const struct scenario_step *step)
            (step->kind == STEP_CLOCK_DRIFT && step->amount == 0);
 }
 
-static bool fault(struct run *r, const struct scenario_step *step, uint32_t node)
+/* Tells the checks of a fault that the world has carried out. */
+static void announce(struct run *r, const struct scenario_step *step, uint32_t node)
+{
+    run_stall_fault(r, node, step);
+    availability_fault(r->availability, node, step);
+    (void) run_workloads_step(r, node, step); /* The world has carried it out. */
+}
+
+/* The end of a fault resets the speed of a node, disk or clock. This sets it again for the faults
+ * that are still in force. */
+static void resume_faults(struct run *r, uint8_t kind, uint32_t node)
+{
+    const struct fault_in_force *f;
+    for (uint32_t cursor = 0; (f = overlap_next(r, kind, node, &cursor)) != NULL;) {
+        struct scenario_step rest = f->step;
+        uint64_t now = u64_min(run_now(r), f->until_us - 1); /* A real clock has moved on. */
+        rest.for_us = f->step.for_us == 0 ? 0 : f->until_us - now;
+        if (r->world->ops->fault(r->world, node, &rest, f->until_us)) {
+            announce(r, &rest, node);
+        }
+    }
+}
+
+static bool fault(struct run *r, const struct scenario_step *step, enum step_cause cause,
+                  uint32_t node)
 {
     uint8_t need = faults[step->kind].need;
     bool possible = need == ANY_NODE || (need == NODE_UP) == r->nodes[node].up;
-    bool ends = ends_fault(step);
-    if (!possible || !r->world->ops->fault(r->world, node, step, run_now(r) + step->for_us)) {
+    bool ends = cause == CAUSE_EXPIRY || ends_fault(step);
+    uint64_t until_us = possible && !ends ? overlap_lasts_until_us(r, step, node) : run_now(r);
+    if (!possible || !r->world->ops->fault(r->world, node, step, until_us)) {
         if (step->kind == STEP_TRANSFER && run_leader(r) != node &&
             engine_has_leader(run_engine(r))) {
             run_refused(r, step, "no leader was running, or that node cannot lead");
@@ -199,16 +226,21 @@ static bool fault(struct run *r, const struct scenario_step *step, uint32_t node
     } else {
         note(r, node, step, effect.counter);
     }
-    run_stall_fault(r, node, step);
-    availability_fault(r->availability, node, step);
     r->nodes[node].reasons |= faults[step->kind].reason;
     director_of(r)->steps.disk_errors += faults[step->kind].reason == REASON_DISK_FAILS ? 1 : 0;
-    (void) run_workloads_step(r, node, step); /* The world has carried it out. */
+    announce(r, step, node);
+    if (ends) {
+        overlap_end(r, step->kind, cause, effect.links);
+        resume_faults(r, step->kind, node);
+    } else {
+        (void) overlap_begin(r, step, node, effect.links); /* The world has its end already. */
+    }
     return true;
 }
 
 /* Returns whether the step has happened to this node. */
-static bool step_node(struct run *r, const struct scenario_step *step, uint32_t node)
+static bool step_node(struct run *r, const struct scenario_step *step, enum step_cause cause,
+                      uint32_t node)
 {
     if (scenario_step_reconfigures(step->kind)) {
         if (!run_workloads_step(r, node, step)) {
@@ -220,16 +252,16 @@ static bool step_node(struct run *r, const struct scenario_step *step, uint32_t 
     switch (step->kind) {
     case STEP_ISOLATE:
     case STEP_REJOIN:
-        link_step(r, step, node);
+        link_step(r, step, cause, node);
         return true;
     case STEP_POWER_LOSS:
     case STEP_CRASH:
         return stop_node(r, step, node);
     case STEP_RESTART:
-        run_start_node(r, node);
+        restart_node(r, cause, node);
         return true;
     default:
-        return fault(r, step, node);
+        return fault(r, step, cause, node);
     }
 }
 
@@ -255,24 +287,26 @@ static void remember_fault(struct run *r, const struct scenario_step *step)
     buf_release(&text);
 }
 
-static bool take_step(struct run *r, const struct roles *roles, const struct scenario_step *named)
+static bool take_step(struct run *r, const struct roles *roles, const struct scenario_step *named,
+                      enum step_cause cause)
 {
     struct scenario_step step;
     if (!roles_resolve(roles, named, r->scenario->nodes, &step)) {
         return false;
     }
-    bool harms = step.kind == STEP_DEFRAG || (scenario_step_harms(step.kind) && !ends_fault(&step));
+    bool mends = cause == CAUSE_EXPIRY || ends_fault(&step);
+    bool harms = step.kind == STEP_DEFRAG || (scenario_step_harms(step.kind) && !mends);
     if (harms) {
         remember_fault(r, &step); /* A check may fail while the step is carried out. */
     }
     bool happened = scenario_step_names_link(step.kind) || step.kind == STEP_PARTITION ||
                     step.kind == STEP_HEAL;
     if (happened) {
-        link_step(r, &step, step.a == SCENARIO_NODE_ALL ? 0 : step.a);
+        link_step(r, &step, cause, step.a == SCENARIO_NODE_ALL ? 0 : step.a);
     } else {
         for (uint32_t i = 1; i <= r->scenario->nodes && !run_over(r); i++) {
             if (names(step.a, i)) {
-                happened = step_node(r, &step, i) || happened;
+                happened = step_node(r, &step, cause, i) || happened;
             }
         }
     }
@@ -287,24 +321,26 @@ bool run_step(struct run *r, const struct scenario_step *step)
 {
     const struct roles roles = roles_now(r);
     run_effects_begin(r, TRIGGER_END);
-    return take_step(r, &roles, step);
+    return take_step(r, &roles, step, CAUSE_SCRIPT);
 }
 
 /* Steps that are due at the same moment see the same roles, so that several lines can describe one
- * topology, and `crash leader follower1` hits the two nodes that had these roles before it. */
+ * topology, and `crash leader follower1` hits the two nodes that had these roles before it.
+ * The faults that end at that moment have ended by then. */
 void run_take_steps(struct run *r, uint64_t now)
 {
     struct trigger_due due;
     struct roles roles = {{0}};
     uint64_t roles_us = UINT64_MAX;
     while (!run_over(r) && trigger_next(&r->trigger, now, &due)) {
-        if (due.at_us != roles_us) {
+        enum step_cause cause = due.origin == TRIGGER_END ? CAUSE_EXPIRY : CAUSE_SCRIPT;
+        if (due.at_us != roles_us && cause == CAUSE_SCRIPT) {
             roles = roles_now(r);
             roles_us = due.at_us;
         }
         run_count(r, COUNT_EVENTS);
         run_effects_begin(r, due.origin);
-        if (take_step(r, &roles, &due.step) && !scenario_step_harms(due.step.kind)) {
+        if (take_step(r, &roles, &due.step, cause) && !scenario_step_harms(due.step.kind)) {
             run_effect_seen(r); /* It need not change anything. */
         }
     }

@@ -5,7 +5,7 @@
  * run, compared, shrunk and kept. Both back ends carry it out: the simulator (sim.h) and real
  * processes (lab/real/real.h). docs/reference/fault-language.md has the grammar of the text:
  *
- *     scenario 2
+ *     scenario 3
  *     engine raft
  *     option election 1s
  *     clients 8 keys 5 think 0..200ms timeout 5s retry 50%
@@ -207,6 +207,9 @@ struct scenario_when {
     uint32_t times;    /* 0: once */
 };
 
+/* The parts of `link A->B ...` that a script has left out, if that makes a difference to it. */
+enum { OMITS_DELAY = 1, OMITS_LOSS = 2, OMITS_DUPLICATE = 4, OMITS_ALL = 7 };
+
 struct scenario_step {
     uint64_t at_us; /* unless when is TIME: what happens before is not looked at (`from 2s`) */
     struct scenario_when when;
@@ -225,6 +228,7 @@ struct scenario_step {
     uint64_t rate;                         /* QUALITY: bytes a second; 0: the network's */
     uint64_t mtu;                          /* QUALITY: larger messages are lost; 0: none is */
     uint8_t reorder;                       /* QUALITY: enum scenario_reorder */
+    uint8_t omitted;                       /* QUALITY: OMITS_DELAY and so on */
     uint8_t group[SCENARIO_NODES_MAX + 1]; /* PARTITION: by node; 0: alone */
     uint8_t role_group[SCENARIO_ROLES];    /* PARTITION: by role_index; 0: it is not named */
     uint8_t rest_group;                    /* PARTITION: the group of `rest`, the unnamed nodes */
@@ -379,6 +383,7 @@ struct scenario_sites {
 struct scenario {
     char about[SCENARIO_ABOUT_MAX];  /* the comment above the first line, as one line; may be cut */
     const struct engine_ops *engine; /* of configuration 0; NULL: any */
+    uint32_t version;                /* of the language; see scenario_version.h */
     uint32_t nodes;
     uint32_t spare; /* the last so many nodes are no founders: they are off until they are added */
     uint64_t seed;
@@ -406,6 +411,9 @@ struct scenario {
     bool reads_local;    /* `get` asks one node's state without a quorum, and is held to be what a
                             linearizable read is: a control, whose runs can be red */
     uint64_t timeout_us; /* of a call */
+    /* Three of four clients give up after this time at a node that cannot reach a majority, so that
+     * some always get to the other nodes. With 0, none does. */
+    uint64_t early_timeout_us;
     uint8_t sticky;      /* enum scenario_switch: a client stays at its node until a call fails */
     uint8_t probes;      /* enum scenario_switch; see lab/run/workloads/probes.c */
     uint8_t progress;    /* enum scenario_switch; see lab/run/workloads/run_watcher.h */
@@ -441,7 +449,7 @@ struct scenario {
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
 };
 
-/* Production's defaults, three nodes, some clients, no faults. */
+/* Production's defaults, three nodes, some clients, no faults, and the oldest version. */
 void scenario_init(struct scenario *s, const struct engine_ops *engine, uint64_t seed);
 void scenario_release(struct scenario *s);
 void scenario_copy(struct scenario *to, const struct scenario *from); /* `to` is uninitialised */
@@ -466,6 +474,7 @@ bool scenario_note_harms(const char *note);
 uint8_t scenario_note_kind(const char *note);
 
 /* These return what the row of a kind of step says in SCENARIO_STEP_MAP. */
+uint8_t scenario_step_end(uint8_t kind);
 enum step_family scenario_step_family(uint8_t kind);
 enum step_span scenario_step_span(uint8_t kind);
 bool scenario_step_has(uint8_t kind, enum step_effect effect);
@@ -502,8 +511,8 @@ bool scenario_coordinates(const struct scenario *s);
 bool scenario_upgrades(const struct scenario *s);
 
 /* Returns whether links reorder after a QUALITY step, or without faults if step is NULL. Unless the
- * script says otherwise, they do where they lose or duplicate messages, and where a step gives them
- * a range of delays that the network does not have. */
+ * script says otherwise, they do where they duplicate messages, where a step gives them a range of
+ * delays that the network does not have, and without scenario_rules.loss_as_tcp where they lose. */
 bool scenario_reorders(const struct scenario *s, const struct scenario_step *step);
 
 /* LIVENESS: does the link between the two heal at the end? */

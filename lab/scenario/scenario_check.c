@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/text/parse.h"
 #include "lab/scenario/scenario_require.h"
+#include "lab/scenario/scenario_version.h"
 #include "lab/scenario/site.h"
 
 static int check_mode(const struct scenario *s, struct buf *error)
@@ -179,7 +180,8 @@ static int check_damage(const struct scenario *s, const struct scenario_step *st
                : OK;
 }
 
-static void progress_step(struct progress *g, const struct scenario_step *step)
+static void progress_step(const struct scenario *s, struct progress *g,
+                          const struct scenario_step *step)
 {
     bool down = step->kind == STEP_POWER_LOSS || step->kind == STEP_CRASH;
     uint64_t until = step->for_us == 0 ? UINT64_MAX : step->at_us + step->for_us;
@@ -190,8 +192,10 @@ static void progress_step(struct progress *g, const struct scenario_step *step)
         if (step->a != i && step->a != SCENARIO_NODE_ALL) {
             continue;
         }
-        if (down && step->at_us < g->down_until_us[i]) { /* it was: the first end is the end */
-            g->down_until_us[i] = u64_min(g->down_until_us[i], until);
+        if (down && step->at_us < g->down_until_us[i]) { /* It was down already. */
+            g->down_until_us[i] = scenario_rules(s)->faults_add_up
+                                      ? u64_max(g->down_until_us[i], until)
+                                      : u64_min(g->down_until_us[i], until);
         } else if (down || step->kind == STEP_RESTART) {
             g->down_until_us[i] = down ? until : 0;
         }
@@ -239,7 +243,7 @@ static int check_steps(const struct scenario *s, struct buf *error)
         if (err != OK) {
             return err;
         }
-        progress_step(&g, step);
+        progress_step(s, &g, step);
     }
     return OK;
 }

@@ -40,6 +40,7 @@ const struct field scenario_fields[] = {
     {"clients", "rate", UNIT_COUNT, IN(rate), 1, 100000, true},
     {"clients", "value", UNIT_BYTES, IN(value), 1, 1 << 20, true},
     {"clients", "timeout", UNIT_TIME, IN(timeout_us), 1, SCENARIO_HOUR_US, false},
+    {"clients", "early-timeout", UNIT_TIME, IN(early_timeout_us), 0, SCENARIO_HOUR_US, true},
     {"clients", "retry", UNIT_PERCENT, IN(retry_percent), 0, 100, false},
     {"clients", "reads", UNIT_READS, IN(reads_local), 1, 1, true},
     {"clients", "streams", UNIT_COUNT, IN(streams), 1, SCENARIO_STREAMS_MAX, true},

@@ -15,6 +15,8 @@
 #include "base/text/unicode.h"
 #include "lab/scenario/cluster_command.h"
 #include "lab/scenario/roles.h"
+#include "lab/scenario/scenario_hint.h"
+#include "lab/scenario/scenario_version.h"
 
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
@@ -98,6 +100,12 @@ uint8_t scenario_note_kind(const char *note)
     return STEP_NONE;
 }
 
+uint8_t scenario_step_end(uint8_t kind)
+{
+    ASSERT(kind < STEP_KINDS);
+    return STEPS[kind].end;
+}
+
 enum step_family scenario_step_family(uint8_t kind)
 {
     ASSERT(kind < STEP_KINDS);
@@ -151,6 +159,16 @@ static bool is_operand(struct bytes word)
     return word.size > 0 && strchr(CAPITALS, word.data[0]) != NULL;
 }
 
+bool scenario_word_begins_step(struct bytes word)
+{
+    for (uint32_t kind = 0; kind < STEP_KINDS; kind++) {
+        if (bytes_equal(word, form_word(STEP_FORMS[kind], 0))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- Reading ---- */
 
 /* A step that is being read: one for each node, as they may end at times of their own. */
@@ -167,7 +185,9 @@ static int read_nodes(struct reader *r, struct draft *d)
     uint32_t node = 0;
     do {
         int err = reader_next(r, "a node", &word);
-        if (err == OK && !target_by_name(word, &node)) {
+        if (err == OK && scenario_hint(HINT_NODE, word) != NULL) {
+            err = reader_bad(r, word, "%s", scenario_hint(HINT_NODE, word));
+        } else if (err == OK && !target_by_name(word, &node)) {
             err = reader_bad(r, word,
                              "a node is expected: 1 to %d, leader, follower, follower1 to "
                              "follower%d, all or it",
@@ -252,7 +272,22 @@ static int read_groups(struct reader *r, struct scenario_step *step)
     return empty ? reader_next(r, "a node of the partition", &word) : OK;
 }
 
-/* What is left out is as the network has it. */
+/* Returns the field's bit in scenario_step.omitted, or 0 if it needs none. */
+static uint8_t omission_of(const struct field *f)
+{
+    switch (f->offset) {
+    case offsetof(struct scenario_step, delay):
+        return OMITS_DELAY;
+    case offsetof(struct scenario_step, loss_permyriad):
+        return OMITS_LOSS;
+    case offsetof(struct scenario_step, duplicate_permyriad):
+        return OMITS_DUPLICATE;
+    default:
+        return 0;
+    }
+}
+
+/* What is left out is as the network has it, or as other faults have it if they add up. */
 static int read_quality(struct reader *r, struct draft *d)
 {
     struct fields_seen seen = {0};
@@ -262,6 +297,11 @@ static int read_quality(struct reader *r, struct draft *d)
     d->step.loss_permyriad = d->scenario->loss_permyriad;
     d->step.duplicate_permyriad = d->scenario->duplicate_permyriad;
     int err = reader_fields(r, step_fields, "link", &d->step, &seen);
+    for (uint32_t i = 0; step_fields[i].line != NULL; i++) {
+        if (!seen.field[i] && scenario_rules(d->scenario)->faults_add_up) {
+            d->step.omitted |= omission_of(&step_fields[i]);
+        }
+    }
     if (err == OK && r->at == first) {
         err = reader_next(r, "delay, loss, duplicate, rate, reorder or mtu", &word);
         err = err != OK
@@ -314,6 +354,25 @@ static int read_operand(struct reader *r, struct bytes operand, struct draft *d,
     return reader_field(r, field_find(step_fields, "", operand), &d->step);
 }
 
+/* Explains why no form goes on with the next word. `form` is one that has fitted up to `place`, and
+ * `list` has the words that could follow. */
+static int refuse_word(struct reader *r, const char *what, const char *form, uint32_t place,
+                       const char *list)
+{
+    const char *hint = place == 0 ? NULL : scenario_hint(HINT_REST, form_word(form, 0));
+    if (!reader_more(r) && hint != NULL) {
+        return scenario_error(r->error, "the line ends too early; %s", hint);
+    }
+    if (!reader_more(r)) {
+        return scenario_error(r->error, "the line ends too early; go on with one of %s", list);
+    }
+    if (place == 0 && strcmp(what, "fault") == 0) {
+        hint = scenario_hint(HINT_FAULT, r->words[r->at]);
+    }
+    return hint != NULL ? reader_bad(r, r->words[r->at], "%s", hint)
+                        : reader_bad(r, r->words[r->at], "unknown %s; one of %s", what, list);
+}
+
 /* The forms in the set `candidates` have the same words up to `place`: those stay that go on with
  * the next word of the line. */
 static int narrow(struct reader *r, const char *what, const char *const *forms, uint32_t place,
@@ -322,13 +381,13 @@ static int narrow(struct reader *r, const char *what, const char *const *forms, 
     char list[SCENARIO_ERROR_MAX / 2] = "";
     struct bytes last = {NULL, 0};
     uint64_t found = 0;
-    if (!reader_more(r)) {
+    if (!reader_more(r) && place == 0) {
         return scenario_error(r->error, "the line ends where a %s is expected", what);
     }
     for (uint64_t rest = *candidates; rest != 0; rest &= rest - 1) {
         int i = __builtin_ctzll(rest);
         struct bytes next = form_word(forms[i], place);
-        if (bytes_equal(next, r->words[r->at])) {
+        if (reader_more(r) && bytes_equal(next, r->words[r->at])) {
             found |= UINT64_C(1) << i;
         }
         /* All words up to an operand tell more than the first. */
@@ -339,12 +398,8 @@ static int narrow(struct reader *r, const char *what, const char *const *forms, 
         }
         last = next;
     }
-    if (found == 0 && forms == STEP_FORMS && place == 0 &&
-        (word_is(r->words[r->at], "kill") || word_is(r->words[r->at], "stop"))) {
-        return reader_bad(r, r->words[r->at], "unknown fault; to kill a node, write `crash`");
-    }
     if (found == 0) {
-        return reader_bad(r, r->words[r->at], "unknown %s; one of %s", what, list);
+        return refuse_word(r, what, forms[__builtin_ctzll(*candidates)], place, list);
     }
     r->at++;
     *candidates = found;
@@ -456,14 +511,30 @@ void printer_put(struct printer *p, const char *format, ...)
     }
 }
 
+static void put_field(struct printer *p, const struct field *f, const void *base)
+{
+    char text[FIELD_TEXT_MAX];
+    field_text(f, base, text);
+    if (!(f->optional && strcmp(text, "0") == 0)) {
+        printer_put(p, "%s%s %s", f->word[0] == '\0' ? "" : " ", f->word, text);
+    }
+}
+
 void printer_fields(struct printer *p, const struct field *table, const char *line,
                     const void *base)
 {
-    char text[FIELD_TEXT_MAX];
     for (const struct field *f = table; f->line != NULL; f++) {
-        field_text(f, base, text);
-        if (strcmp(f->line, line) == 0 && !(f->optional && strcmp(text, "0") == 0)) {
-            printer_put(p, "%s%s %s", f->word[0] == '\0' ? "" : " ", f->word, text);
+        if (strcmp(f->line, line) == 0) {
+            put_field(p, f, base);
+        }
+    }
+}
+
+static void put_quality(struct printer *p, const struct scenario_step *step)
+{
+    for (const struct field *f = step_fields; f->line != NULL; f++) {
+        if (strcmp(f->line, "link") == 0 && (step->omitted & omission_of(f)) == 0) {
+            put_field(p, f, step);
         }
     }
 }
@@ -512,8 +583,12 @@ static void put_form(struct printer *p, const char *form, const struct scenario_
         if (word.size == 0) {
             return;
         }
-        if (word_is(word, "QUALITY") || word_is(word, "HOW")) {
-            printer_fields(p, step_fields, word_is(word, "HOW") ? "how" : "link", step);
+        if (word_is(word, "QUALITY")) {
+            put_quality(p, step);
+            continue;
+        }
+        if (word_is(word, "HOW")) {
+            printer_fields(p, step_fields, "how", step);
             continue;
         }
         printer_put(p, " ");
@@ -668,6 +743,15 @@ static int check_fields(const struct scenario_step *step, const char *line, stru
     return err;
 }
 
+static int check_quality(const struct scenario_step *step, struct buf *error)
+{
+    bool has_option = step->rate != 0 || step->mtu != 0 || step->reorder != REORDER_UNSAID;
+    if (step->omitted == OMITS_ALL && !has_option) {
+        return scenario_error(error, "it changes nothing about the link");
+    }
+    return check_fields(step, "link", error);
+}
+
 static int check_form(const struct scenario *s, const char *form, const struct scenario_step *step,
                       struct buf *error)
 {
@@ -684,7 +768,7 @@ static int check_form(const struct scenario *s, const char *form, const struct s
               : word_is(word, "GROUPS") ? check_groups(s, step, error)
               : word_is(word, "HOW")    ? check_peer(s, step->b == 0 ? 1 : step->b, error)
               : word_is(word, "QUALITY")
-                  ? check_fields(step, "link", error)
+                  ? check_quality(step, error)
                   : field_check(field_find(step_fields, "", word), step, error);
     }
     return err;

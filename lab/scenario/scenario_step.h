@@ -17,6 +17,9 @@ MUST_USE int scenario_check_step(const struct scenario *s, const struct scenario
 /* Reads a condition other than a time. Errors: ERR_INVALID, described in r->error. */
 MUST_USE int scenario_read_condition(struct reader *r, struct scenario_when *ret_when);
 
+/* Returns whether some fault or action begins with this word. */
+bool scenario_word_begins_step(struct bytes word);
+
 /* Is it a fault of a disk whose node must be down? */
 bool scenario_step_needs_down(uint8_t kind);
 

@@ -8,7 +8,9 @@
 #include "base/mem.h"
 #include "base/text/parse.h"
 #include "base/text/unicode.h"
+#include "lab/scenario/scenario_hint.h"
 #include "lab/scenario/scenario_require.h"
+#include "lab/scenario/scenario_version.h"
 #include "lab/scenario/site.h"
 
 enum {
@@ -38,6 +40,7 @@ struct parser {
     struct scenario *s;
     struct fields_seen seen; /* of scenario_fields */
     uint32_t lines_seen;     /* of LINES */
+    uint32_t lines_read;     /* Empty lines and comments do not count. */
     uint32_t expects;
     uint64_t election_us;
 };
@@ -47,10 +50,21 @@ struct parser {
 static int parse_version(struct parser *p)
 {
     struct bytes word;
-    int err = reader_next(&p->r, "the version, 2,", &word);
-    return err != OK || word_is(word, "2")
-               ? err
-               : reader_bad(&p->r, word, "unknown format version; only 2 is supported");
+    uint64_t version = 0;
+    if (p->lines_read > 1) {
+        return reader_bad(&p->r, p->r.words[0], "the version must be on the first line");
+    }
+    int err = reader_next(&p->r, "the version of the language, 2 or 3,", &word);
+    if (err != OK) {
+        return err;
+    }
+    if (parse_digits(word, &version) != OK || version < SCENARIO_VERSION_OLDEST ||
+        version > SCENARIO_VERSION_NEWEST) {
+        return reader_bad(&p->r, word,
+                          "unknown version of the language; write 2 or 3, or leave the line out");
+    }
+    p->s->version = (uint32_t) version;
+    return OK;
 }
 
 static int parse_engine(struct parser *p)
@@ -164,6 +178,8 @@ static int parse_expect(struct parser *p)
     } else if (word_is(word, "available")) { /* `within 4 election-timeouts` */
         err = reader_keyword(r, "within");
         err = err == OK ? parse_within(p, gap) : err;
+    } else if (scenario_hint(HINT_EXPECTATION, word) != NULL) {
+        return reader_bad(r, word, "%s", scenario_hint(HINT_EXPECTATION, word));
     } else {
         return reader_bad(r, word, "unknown expectation; one of " EXPECTATIONS ", red");
     }
@@ -239,6 +255,12 @@ static int parse_fields(struct parser *p, struct bytes word)
         }
         last = f->line;
     }
+    if (scenario_hint(HINT_LINE, word) != NULL) {
+        return reader_bad(&p->r, word, "%s", scenario_hint(HINT_LINE, word));
+    }
+    if (scenario_word_begins_step(word)) {
+        return reader_bad(&p->r, word, "say when it happens: begin the line with `at 4s`");
+    }
     return reader_bad(&p->r, word, "unknown line; one of %s", list);
 }
 
@@ -254,9 +276,7 @@ static int parse_line(struct parser *p, struct bytes line)
     while (i < ARRAY_SIZE(LINES) && !word_is(word, LINES[i].word)) {
         i++;
     }
-    if (p->lines_seen == 0 && i != 0) {
-        return reader_bad(r, word, "the first line must be `scenario 2`");
-    }
+    p->lines_read++;
     if (i == ARRAY_SIZE(LINES)) {
         err = parse_fields(p, word);
     } else if (!LINES[i].repeats && (p->lines_seen & 1u << i) != 0) {
@@ -325,6 +345,11 @@ static void take_about(char about[SCENARIO_ABOUT_MAX], struct bytes text)
     }
 }
 
+static bool clients_line_has(const struct parser *p, const char *word)
+{
+    return p->seen.field[field_find(scenario_fields, "clients", bytes_str(word)) - scenario_fields];
+}
+
 int scenario_parse(struct bytes text, struct scenario *ret_scenario, struct buf *error)
 {
     struct parser p = {.s = ret_scenario};
@@ -333,6 +358,7 @@ int scenario_parse(struct bytes text, struct scenario *ret_scenario, struct buf 
     struct buf storage;
     buf_init(&storage, SIZE_MAX / 2);
     scenario_init(ret_scenario, NULL, 1);
+    ret_scenario->version = SCENARIO_VERSION_UNSAID;
     int err = unicode_decode(text, &storage, &text);
     if (err != OK) {
         buf_release(&storage);
@@ -349,9 +375,15 @@ int scenario_parse(struct bytes text, struct scenario *ret_scenario, struct buf 
         }
     }
     buf_release(&storage);
-    return err != OK || p.lines_seen != 0
-               ? err
-               : scenario_error(error, "the script is empty; a scenario starts with `scenario 2`");
+    const struct clients_said said = {.count = clients_line_has(&p, ""),
+                                      .think = clients_line_has(&p, "think"),
+                                      .timeout = clients_line_has(&p, "timeout"),
+                                      .early_timeout = clients_line_has(&p, "early-timeout")};
+    scenario_default_clients(ret_scenario, said);
+    if (err == OK && p.lines_read == 0) {
+        return scenario_error(error, "the script is empty; try `at 4s crash leader for 5s`");
+    }
+    return err;
 }
 
 /* ---- Printing ---- */
@@ -428,7 +460,7 @@ int scenario_print(const struct scenario *s, struct buf *out)
 {
     struct printer p = {.out = out};
     put_about(&p, s->about);
-    printer_put(&p, "scenario 2\nengine %s\nmode %s",
+    printer_put(&p, "scenario %u\nengine %s\nmode %s", s->version,
                 s->engine == NULL ? "any" : engine_name(s->engine),
                 s->mode == SCENARIO_LIVENESS ? "liveness core" : "safety");
     for (uint32_t i = 1; s->mode == SCENARIO_LIVENESS && i <= SCENARIO_NODES_MAX; i++) {

@@ -28,7 +28,11 @@ static struct flight *unlink_flight(struct link *link, struct list_node *node)
 {
     struct flight *flight = flight_of(node);
     list_remove(node);
-    link->lanes[flight->lane].bytes -= flight->size;
+    struct lane *lane = &link->lanes[flight->lane];
+    lane->bytes -= flight->size;
+    if (lane->lost_tail == flight) {
+        lane->lost_tail = NULL;
+    }
     return flight;
 }
 
@@ -166,6 +170,7 @@ uint64_t link_break(struct link *link, uint64_t kept_us, uint64_t now_us)
         }
         lane->free_us = now_us;
         lane->blocked = false;
+        lane->tcp = (struct tcp_sender) {0};
     }
     link->reset_us = 0;
     return count;

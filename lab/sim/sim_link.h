@@ -16,6 +16,7 @@
 #include "base/list.h"
 #include "kv/replica/replica.h"
 #include "lab/run/run.h"
+#include "lab/run/tcp_loss.h"
 
 /* A message on its way: as bytes or as an object. */
 struct flight {
@@ -38,8 +39,10 @@ struct lane {
     uint64_t bytes;       /* of these flights */
     uint64_t free_us;     /* when the last byte that was sent so far leaves */
     uint64_t datagram_us; /* when the last byte of its datagrams leaves */
-    bool blocked;         /* a message above the MTU holds up all that follow it */
+    bool blocked;         /* a message that cannot get through holds up all that follow it */
     uint64_t arrival_us;  /* the latest arrival that was planned */
+    struct tcp_sender tcp;
+    struct flight *lost_tail; /* This flight was lost, and no later one has shown that; or NULL. */
 };
 
 struct link {

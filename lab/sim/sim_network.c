@@ -7,7 +7,7 @@
  *
  * A link that reorders carries datagrams instead: each arrives after a delay of its own, and nobody
  * reports a loss. On other links, `loss` stalls the lane until TCP has sent the packet again, as
- * the proxy of real processes does. Hellos are in sim_greet.c.
+ * the proxy of real processes does. Each message counts as one packet. Hellos are in sim_greet.c.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/replica/replica_link.h"
+#include "lab/scenario/scenario_version.h"
 #include "lab/sim/sim_internal.h"
 #include "lab/support/test_signer.h"
 #include "net/peer/frame.h"
@@ -308,6 +309,50 @@ static uint64_t draw_stall(struct sim *sim, const struct link *link)
     return stall_us;
 }
 
+/* The lane delivers nothing more, until TCP gives the connection up. The other lane still works. */
+static void block_lane(struct sim *sim, const struct message *m)
+{
+    const struct node *n = &sim->nodes[sim->homes[m->from]];
+    struct link *link = link_of(sim, m);
+    link->lanes[message_lane(m)].blocked = true;
+    if (link->reset_us == 0) {
+        link->reset_us = sim->now_us + CONNECT_TIMEOUT_US;
+        sim_push(sim, (struct event){.time_us = link->reset_us,
+                                     .kind = EVENT_RESET,
+                                     .node = n->number,
+                                     .peer = sim->homes[m->to],
+                                     .life = n->life});
+    }
+}
+
+/* Like draw_stall, for a link with fast retransmit. The flight may also reveal an earlier loss. */
+static uint64_t draw_repair(struct sim *sim, const struct message *m, struct flight *flight)
+{
+    struct link *link = link_of(sim, m);
+    struct lane *lane = &link->lanes[flight->lane];
+    const struct link_state *out = &link->state;
+    const struct link_state *back = &sim->links[sim->homes[m->to]][sim->homes[m->from]].state;
+    uint64_t trip_us = (out->delay.min + out->delay.max + back->delay.min + back->delay.max) / 2;
+    const struct tcp_packet packet = {.left_us = flight->left_us,
+                                      .round_trip_us = trip_us,
+                                      .loss_permyriad = link->state.loss_permyriad};
+    const struct tcp_fate fate = tcp_send(&lane->tcp, &sim->network_rng, packet);
+    sim->result->counts[COUNT_DROPPED] += fate.losses;
+    if (fate.saved_us != 0 && lane->lost_tail != NULL) {
+        lane->lost_tail->delay_us -= fate.saved_us;
+        lane->arrival_us = u64_max(lane->arrival_us, link_due_us(link, lane->lost_tail));
+        lane->lost_tail = NULL;
+    }
+    if (fate.breaks) {
+        block_lane(sim, m);
+        return UINT64_MAX;
+    }
+    if (fate.is_tail) {
+        lane->lost_tail = flight;
+    }
+    return fate.delay_us;
+}
+
 /* Sends one copy of the message over its link. Returns when it is expected; 0: it is lost. */
 static uint64_t transmit(struct sim *sim, const struct message *m, const struct envelope *envelope,
                          uint64_t size)
@@ -317,7 +362,8 @@ static uint64_t transmit(struct sim *sim, const struct message *m, const struct 
     flight->size = size;
     flight->lane = message_lane(m);
     link_transmit(link, flight, sim->now_us);
-    uint64_t stall_us = draw_stall(sim, link);
+    bool repairs = scenario_rules(sim->scenario)->loss_as_tcp && !link->state.reorder;
+    uint64_t stall_us = repairs ? draw_repair(sim, m, flight) : draw_stall(sim, link);
     if (stall_us == UINT64_MAX) {
         sim_flight_free(flight);
         return 0;
@@ -326,6 +372,9 @@ static uint64_t transmit(struct sim *sim, const struct message *m, const struct 
     flight->clogged = clogs(sim, link);
     struct lane *lane = &link->lanes[flight->lane];
     uint64_t at_us = link_due_us(link, flight);
+    if (lane->lost_tail == flight) {
+        at_us -= TCP_TIMEOUT_US; /* Diagrams get the earliest time, as for every message. */
+    }
     if (flight->left_us < link->lanes[LANE_BULK].free_us) {
         sim_count(sim, COUNT_PREEMPTED);
     }
@@ -342,22 +391,14 @@ static uint64_t transmit(struct sim *sim, const struct message *m, const struct 
     return at_us;
 }
 
-/* TCP repeats a packet that is too large for the path, and delivers nothing behind it, until it
- * gives the connection up. The other lane works until then. */
-static bool blocks(struct sim *sim, const struct node *n, const struct message *m, uint64_t size)
+/* TCP repeats a packet that is too large for the path, and delivers nothing behind it. */
+static bool blocks(struct sim *sim, const struct message *m, uint64_t size)
 {
-    struct link *link = link_of(sim, m);
-    struct lane *lane = &link->lanes[message_lane(m)];
-    lane->blocked = lane->blocked || (link->state.mtu != 0 && size > link->state.mtu);
-    if (lane->blocked && link->reset_us == 0) {
-        link->reset_us = sim->now_us + CONNECT_TIMEOUT_US;
-        sim_push(sim, (struct event){.time_us = link->reset_us,
-                                     .kind = EVENT_RESET,
-                                     .node = n->number,
-                                     .peer = sim->homes[m->to],
-                                     .life = n->life});
+    const struct link *link = link_of(sim, m);
+    if (link->state.mtu != 0 && size > link->state.mtu) {
+        block_lane(sim, m);
     }
-    return lane->blocked;
+    return link->lanes[message_lane(m)].blocked;
 }
 
 /* As in a server, a queue that is half empty has room for a message of any size. */
@@ -378,7 +419,7 @@ static bool accepts(struct sim *sim, struct node *n, const struct message *m, ui
         lose(sim, link, COUNT_BROKEN_OFF);
     } else if (overflows(n, backlog, size)) {
         lose(sim, link, COUNT_OVERFLOWED);
-    } else if (blocks(sim, n, m, size)) {
+    } else if (blocks(sim, m, size)) {
         sim_count(sim, COUNT_DROPPED);
     } else {
         return true;

@@ -34,6 +34,7 @@ static const char *const CLIENTS[] = {
 static char script[TEXT_MAX];
 static struct measured m;
 static struct rng rng;
+static unsigned version; /* The next script has this version of the language. */
 
 #define ANY(texts) (texts)[rng_below(&rng, ARRAY_SIZE(texts))]
 
@@ -46,6 +47,7 @@ static int seed_rng(void **state)
 {
     (void) state;
     rng_init(&rng, 1 + seed_offset());
+    version = 2;
     return 0;
 }
 
@@ -54,8 +56,8 @@ TEST_FIXTURE(seed_rng, NULL)
 static __attribute__((format(printf, 3, 4))) void play(const char *engine, unsigned nodes,
                                                        const char *format, ...)
 {
-    int used = snprintf(script, TEXT_MAX, "scenario 2\nengine %s\nnodes %u\nseed %u\n", engine,
-                        nodes, between(1, 1000000));
+    int used = snprintf(script, TEXT_MAX, "scenario %u\nengine %s\nnodes %u\nseed %u\n", version,
+                        engine, nodes, between(1, 1000000));
     va_list args;
     va_start(args, format);
     (void) vsnprintf(script + used, (size_t) (TEXT_MAX - used), format, args);
@@ -100,6 +102,7 @@ TEST(test_calibration_lost_follower_is_no_outage)
                                          "clog follower<->all",
                                          "partition follower | rest"};
     for (unsigned i = 0; i < SCRIPTS; i++) {
+        version = i < SCRIPTS / 2 ? 2 : 3;
         const char *clients = ANY(CLIENTS);
         unsigned nodes = 3 + 2 * between(0, 1);
         unsigned at_ms = between(1500, 4000);
@@ -127,6 +130,7 @@ TEST(test_calibration_lost_majority_is_down_for_that_long)
     static const char *const targets[][3] = {{"all", "1 2", "follower1 follower2"},
                                              {"all", "1 3 5", "follower1 follower2 follower3"}};
     for (unsigned i = 0; i < SCRIPTS; i++) {
+        version = i < SCRIPTS / 2 ? 2 : 3;
         const char *clients = ANY(CLIENTS);
         unsigned five = between(0, 1);
         const char *target = ANY(targets[five]);
@@ -152,6 +156,7 @@ TEST(test_calibration_lost_leader_costs_one_election)
 {
     static const char *const verbs[] = {"pause", "isolate", "power-loss"};
     for (unsigned i = 0; i < SCRIPTS; i++) {
+        version = i < SCRIPTS / 2 ? 2 : 3;
         const char *clients = ANY(CLIENTS);
         unsigned nodes = 3 + 2 * between(0, 1);
         play(ENGINES[1 + i % 2], nodes,
@@ -165,6 +170,166 @@ TEST(test_calibration_lost_leader_costs_one_election)
         expect_between(MEASURE_DOWN, elect_ms - 10, elect_ms + 250);
         expect_between(MEASURE_WINDOWS, 1, 1);
     }
+}
+
+/* Faults that follow and overlap each other. They begin and end at whole seconds. */
+
+enum { SECONDS = 12, FAULTS = 6, MOST_NODES = 5, FOREVER = 99 };
+enum verb { CRASH, PAUSE, ISOLATE, CUT, PARTITION, VERBS };
+
+struct fault {
+    enum verb verb;
+    unsigned from, to; /* in seconds */
+    unsigned nodes; /* This set, with the bit 1 << node, is hit, or is one side of a partition. */
+};
+
+/* These are the seconds until which each node and each link are out of order. */
+struct outages {
+    unsigned down[MOST_NODES + 1], paused[MOST_NODES + 1], cut[MOST_NODES + 1][MOST_NODES + 1];
+};
+
+static bool has(unsigned set, unsigned node)
+{
+    return (set >> node & 1) != 0;
+}
+
+static bool cuts(const struct fault *f, unsigned a, unsigned b)
+{
+    if (f->verb == PARTITION) {
+        return has(f->nodes, a) != has(f->nodes, b);
+    }
+    return (f->verb == ISOLATE || f->verb == CUT) && (has(f->nodes, a) || has(f->nodes, b));
+}
+
+/* In version 3, the last end counts. In version 2, a new pause replaces the old one, and the other
+ * faults last until any end restores their node or link. */
+static void begin_fault(struct outages *o, const struct fault *f)
+{
+    unsigned until = version == 3 ? f->to : FOREVER;
+    for (unsigned a = 1; a <= MOST_NODES; a++) {
+        if (has(f->nodes, a) && f->verb == CRASH) {
+            o->down[a] = (unsigned) u64_max(o->down[a], until);
+            o->paused[a] = 0;
+        } else if (has(f->nodes, a) && f->verb == PAUSE && o->down[a] <= f->from) {
+            o->paused[a] = version == 3 ? (unsigned) u64_max(o->paused[a], f->to) : f->to;
+        }
+        for (unsigned b = 1; b <= MOST_NODES; b++) {
+            o->cut[a][b] = cuts(f, a, b) ? (unsigned) u64_max(o->cut[a][b], until) : o->cut[a][b];
+        }
+    }
+}
+
+static void end_fault_of_version_2(struct outages *o, const struct fault *f)
+{
+    for (unsigned a = 1; a <= MOST_NODES; a++) {
+        o->down[a] = has(f->nodes, a) && f->verb == CRASH ? 0 : o->down[a];
+        for (unsigned b = 1; b <= MOST_NODES; b++) {
+            o->cut[a][b] = cuts(f, a, b) || f->verb == PARTITION ? 0 : o->cut[a][b];
+        }
+    }
+}
+
+/* Returns the set of working nodes that a node reaches, which is empty if it does not work. */
+static unsigned reached(const struct outages *o, unsigned nodes, unsigned a, unsigned second)
+{
+    unsigned set = 0;
+    for (unsigned b = 1; b <= nodes; b++) {
+        bool works = o->down[b] <= second && o->paused[b] <= second;
+        set |= works && (a == b || o->cut[a][b] <= second) ? 1U << b : 0;
+    }
+    return has(set, a) ? set : 0;
+}
+
+/* Returns '-' if no write can be answered, and '+' if a majority is connected and hears nobody
+ * else. In between, as when one node bridges two groups, the answer is '?'. */
+static char known_answer(const struct outages *o, unsigned nodes, unsigned second)
+{
+    char answer = '-';
+    for (unsigned a = 1; a <= nodes && answer != '+'; a++) {
+        unsigned set = reached(o, nodes, a, second);
+        bool closed = true;
+        for (unsigned b = 1; b <= nodes; b++) {
+            closed = closed && (!has(set, b) || reached(o, nodes, b, second) == set);
+        }
+        if ((unsigned) __builtin_popcount(set) > nodes / 2) {
+            answer = closed ? '+' : '?';
+        }
+    }
+    return answer;
+}
+
+/* Every other fault begins just when the one before it ends. */
+static void draw_faults(struct fault faults[FAULTS], unsigned nodes, struct buf *text)
+{
+    static const char *const words[VERBS] = {"crash", "pause", "isolate", "cut", "partition"};
+    for (unsigned i = 0; i < FAULTS; i++) {
+        struct fault *f = &faults[i];
+        unsigned node = between(1, nodes);
+        f->verb = (enum verb) between(0, VERBS - 1);
+        f->from = i % 2 == 1 ? faults[i - 1].to : between(1, 5);
+        f->to = f->from + between(1, 4);
+        f->nodes = 1U << node;
+        assert_int_equal(buf_printf(text, "at %us %s %u%s", f->from, words[f->verb], node,
+                                    f->verb == CUT ? "<->all" : ""),
+                         OK);
+        if (nodes == 5 && f->verb != CUT) {
+            f->nodes |= 1U << (node % nodes + 1);
+            assert_int_equal(buf_printf(text, " %u", node % nodes + 1), OK);
+        }
+        assert_int_equal(buf_printf(text, "%s for %us\n", f->verb == PARTITION ? " | rest" : "",
+                                    f->to - f->from),
+                         OK);
+    }
+}
+
+/* Calls that were complete when a fault began may still be answered in the first moment of it. */
+static unsigned answered_in(unsigned second)
+{
+    unsigned count = 0;
+    for (uint32_t i = 0; i < m.buckets; i++) {
+        uint64_t from_ms = i * m.bucket_us / 1000;
+        count += from_ms / 1000 == second && from_ms % 1000 >= 100 ? m.ok[i] : 0;
+    }
+    return count;
+}
+
+TEST(test_calibration_cluster_serves_just_when_its_faults_leave_a_majority)
+{
+    unsigned known[2] = {0, 0};
+    for (unsigned i = 0; i < 3 * SCRIPTS; i++) {
+        struct fault faults[FAULTS];
+        struct outages o = {0};
+        struct buf text;
+        unsigned nodes = 3 + 2 * between(0, 1);
+        buf_init(&text, TEXT_MAX);
+        draw_faults(faults, nodes, &text);
+        version = 2 + i % 2;
+        play(ENGINES[i % 3], nodes,
+             "length %ds\noption election 50ms heartbeat 10ms gossip 20ms resend 20ms retry 50ms "
+             "backoff-max 50ms\nclients 8 keys 999 think 40ms timeout 60ms retry 0%% probes off\n"
+             "mix put 1\n%.*s",
+             SECONDS, (int) text.size, (const char *) text.data);
+        buf_release(&text);
+        for (unsigned second = 0; second < SECONDS; second++) {
+            for (const struct fault *f = faults; f < faults + FAULTS; f++) {
+                if (f->to == second && version == 2) {
+                    end_fault_of_version_2(&o, f);
+                }
+            }
+            for (const struct fault *f = faults; f < faults + FAULTS; f++) {
+                if (f->from == second) {
+                    begin_fault(&o, f);
+                }
+            }
+            char answer = known_answer(&o, nodes, second);
+            if (answer == (answered_in(second) > 0 ? '-' : '+')) {
+                fail_msg("%u writes were answered in second %u:\n%s", answered_in(second), second,
+                         script);
+            }
+            known[answer == '+'] += answer != '?';
+        }
+    }
+    assert_true(known[false] > 3 * SCRIPTS && known[true] > 3 * SCRIPTS);
 }
 
 /* A put takes two round trips in Basic Paxos, and so it does at a follower, which most nodes are.

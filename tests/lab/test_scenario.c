@@ -33,7 +33,8 @@ static bool fields_equal(const struct field *table, const void *a, const void *b
 static bool scenarios_equal(const struct scenario *a, const struct scenario *b)
 {
     bool equal = fields_equal(scenario_fields, a, b) && a->engine == b->engine &&
-                 a->mode == b->mode && strcmp(a->about, b->about) == 0 &&
+                 a->version == b->version && a->mode == b->mode &&
+                 strcmp(a->about, b->about) == 0 &&
                  a->expect_red == b->expect_red &&
                  strcmp(a->expect_property, b->expect_property) == 0 &&
                  memcmp(a->core, b->core, sizeof a->core) == 0 && a->steps_count == b->steps_count;
@@ -42,6 +43,7 @@ static bool scenarios_equal(const struct scenario *a, const struct scenario *b)
         const struct scenario_step *y = &b->steps[i];
         equal = fields_equal(step_fields, x, y) && x->when.kind == y->when.kind &&
                 x->kind == y->kind && x->both == y->both && x->a == y->a && x->b == y->b &&
+                x->omitted == y->omitted &&
                 memcmp(x->group, y->group, sizeof x->group) == 0;
     }
     return equal;
@@ -155,6 +157,7 @@ static void any_scenario(struct rng *rng, struct scenario *s)
     for (const struct field *f = scenario_fields; f->line != NULL; f++) {
         any_value(rng, f, s);
     }
+    s->version = (uint32_t) rng_between(rng, 2, 3);
     s->mode = rng_chance(rng, 1, 2) ? SCENARIO_SAFETY : SCENARIO_LIVENESS;
     for (uint32_t i = 1; s->mode == SCENARIO_LIVENESS && i <= SCENARIO_NODES_MAX; i++) {
         s->core[i] = i == 3 || rng_chance(rng, 1, 2);

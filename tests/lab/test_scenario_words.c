@@ -29,9 +29,18 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         const char *text;
         const char *error;
     } cases[] = {
-        {"", "the script is empty; a scenario starts with `scenario 2`"},
-        {"nodes 3", "line 1: `nodes`: the first line must be `scenario 2`"},
-        {"scenario 1", "line 1: `1`: unknown format version; only 2 is supported"},
+        {"", "the script is empty; try `at 4s crash leader for 5s`"},
+        {"# only this\n\n", "the script is empty; try `at 4s crash leader for 5s`"},
+        {"nodes 3\nscenario 2", "line 2: `scenario`: the version must be on the first line"},
+        {"scenario 1",
+         "line 1: `1`: unknown version of the language; write 2 or 3, or leave the line out"},
+        {"scenario 4",
+         "line 1: `4`: unknown version of the language; write 2 or 3, or leave the line out"},
+        {"crash leader", "line 1: `crash`: say when it happens: begin the line with `at 4s`"},
+        {"at 1s disk 1 drop",
+         "line 1: `drop`: unknown fault; one of slow, delay, hang, hang-state, lie, eio, enospc, "
+         "rot, flip, lose, wipe, save, restore"},
+        {"at 1s clock 1", "line 1: the line ends too early; go on with one of jump, stop, drift"},
         {"scenario 2\nnods 3",
          "line 2: `nods`: unknown line; one of scenario, engine, mode, at, when, expect, "
          "priorities, site, require, nodes, seed, length, option, clients, mix, network, disk"},
@@ -78,7 +87,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "election-timeouts, or two as in A..B or A+-B, is expected"},
         {"scenario 2\nclients 3 speed 4",
          "line 2: `speed`: not expected here; one of keys, zipf, preload, think, rate, value, "
-         "timeout, retry, reads, streams, holders, users, sticky, probes, progress"},
+         "timeout, early-timeout, retry, reads, streams, holders, users, sticky, probes, "
+         "progress"},
         {"scenario 2\nclients 3 value 1kg",
          "line 2: `1kg`: a size such as 65536, 64KiB or 1MiB, or two as in A..B or A+-B, "
          "is expected; the units are B, KiB, MiB, GiB, TiB, KB, MB, GB and TB"},
@@ -140,7 +150,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nat 1s clock 1 drift 5",
          "line 2: `5`: a drift in parts per million such as -200ppm is expected"},
         {"scenario 2\nwhen", "line 2: the line ends where a condition is expected"},
-        {"scenario 2\nwhen leader", "line 2: the line ends where a condition is expected"},
+        {"scenario 2\nwhen leader",
+         "line 2: the line ends too early; go on with one of changes, is"},
         {"scenario 2\nwhen leader is all heal", "line 2: `all`: a whole number is expected"},
         {"scenario 2\nwhen commit heal", "line 2: `heal`: a whole number is expected"},
         {"scenario 2\nwhen no leader after",
@@ -402,6 +413,48 @@ TEST(test_scenario_about_is_the_comment_above_it)
     assert_string_equal(s.about + size - 8, "word-155");
     scenario_release(&s);
     buf_release(&text);
+}
+
+/* The error suggests a line, and the language accepts that line. */
+TEST(test_scenario_refused_line_gets_a_suggestion_that_works)
+{
+    static const struct {
+        const char *text;
+        const char *suggestion;
+        const char *before; /* This completes the suggestion to a script. */
+    } cases[] = {
+        {"at 1s put x 1", "`mix put 1 get 1`", ""},
+        {"every 2s crash leader for 1s", "`when writes 500 times 5 crash leader for 1s`", ""},
+        {"at 1s crash random", "`follower`", "at 1s crash "},
+        {"at 1s crash majority", "`crash follower1 follower2`", "at 1s "},
+        {"drop 10%", "`network loss 10%`", ""},
+        {"at 1s drop 10%", "`at 4s link all<->all loss 10% for 5s`", ""},
+        {"at 1s delay 50ms", "`at 4s link all<->all delay 50ms for 5s`", ""},
+        {"at 1s add 4", "`add 4 as staging`", "nodes 4 spare 1\nat 1s "},
+        {"at 1s add 4 voter", "`nodes 4 spare 1`", ""},
+        {"at 1s change leader", "`change leader to raft`", "at 1s "},
+        {"at 1s prioritize 2 3", "`prioritize 2 as 3`", "at 1s "},
+        {"expect unavailable", "leave this line out", "# "},
+    };
+    for (uint32_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct scenario s;
+        struct buf text;
+        buf_init(&text, TEXT_MAX);
+        assert_int_equal(scenario_parse(bytes_str(cases[i].text), &s, &text), ERR_INVALID);
+        scenario_release(&s);
+        assert_int_equal(buf_append(&text, "", 1), OK);
+        if (strstr((char *) text.data, cases[i].suggestion) == NULL) {
+            fail_msg("%s: %s", cases[i].text, (char *) text.data);
+        }
+        buf_clear(&text);
+        assert_int_equal(buf_printf(&text, "length 9s\n%s%.*s", cases[i].before,
+                                    (int) strlen(cases[i].suggestion) - 2, cases[i].suggestion + 1),
+                         OK);
+        assert_parses(buf_bytes(&text), &s);
+        assert_int_equal(scenario_check(&s, NULL), OK);
+        scenario_release(&s);
+        buf_release(&text);
+    }
 }
 
 /* What `for` adds, for every kind that has an end. */

@@ -1,0 +1,21 @@
+/*
+ * scenario_hint.h - what to write instead of a word that people try, but the language lacks.
+ */
+#ifndef SYNOD_LAB_SCENARIO_SCENARIO_HINT_H
+#define SYNOD_LAB_SCENARIO_SCENARIO_HINT_H
+
+#include "base/buf.h"
+
+/* Where the word stands. */
+enum hint_place {
+    HINT_LINE = 1,        /* It begins a line. */
+    HINT_FAULT = 2,       /* It follows the time or the condition. */
+    HINT_NODE = 4,        /* It stands for a node. */
+    HINT_EXPECTATION = 8, /* It follows `expect`. */
+    HINT_REST = 16,       /* It begins a step whose words after the node are missing or wrong. */
+};
+
+/* Returns static advice for an error message, or NULL if there is none for this word. */
+const char *scenario_hint(enum hint_place place, struct bytes word);
+
+#endif
