@@ -13,6 +13,7 @@
 #include "kv/state/auth/auth.h"
 #include "kv/state/lease/lease.h"
 #include "kv/state/state_show.h"
+#include "kv/state/words.h"
 
 enum { ENTRIES_SHOWN = 8, COMMANDS_SHOWN = 3, PROMISES_SHOWN = 4, KEYS_SHOWN = 5 };
 
@@ -186,7 +187,7 @@ static void say_value(const struct value *value, struct buf *report)
                          value_next(value, &cursor, &command);
          i++) {
         SAY("%s", i == 0 ? "" : "; ");
-        state_say_command(report, command);
+        words_command(report, command);
     }
     if (value->count > COMMANDS_SHOWN) {
         SAY("; and %u more", value->count - COMMANDS_SHOWN);

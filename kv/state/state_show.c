@@ -3,9 +3,7 @@
  */
 #include "kv/state/state_show.h"
 
-#include <ctype.h>
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -16,11 +14,12 @@
 #include "kv/state/lease/lease_internal.h"
 #include "kv/state/session/session_internal.h"
 #include "kv/state/timeline.h"
+#include "kv/state/words.h"
 #include "proto/auth.pb-c.h"
 #include "proto/pb_to_json.h"
 #include "proto/rpc.pb-c.h"
 
-enum { DECODE_CHUNK = 16 * 1024, DECODE_MAX = 1 << 30, BYTES_SAID = 32 };
+enum { DECODE_CHUNK = 16 * 1024, DECODE_MAX = 1 << 30 };
 
 static void show_type(struct json *j, const char *type)
 {
@@ -383,60 +382,6 @@ int state_show_row(struct json *j, struct bytes key, struct bytes row, bool secr
 
 #define SAY(...) text_add(out, __VA_ARGS__)
 
-/* In quotes, and safe for a terminal. */
-static void say_bytes(struct buf *out, const char *before, struct bytes b)
-{
-    SAY("%s\"", before);
-    for (size_t i = 0; i < b.size && i < BYTES_SAID; i++) {
-        const uint8_t c = b.data[i];
-        SAY(c < ' ' || c > '~' ? "\\x%02x" : c == '"' || c == '\\' ? "\\%c" : "%c", c);
-    }
-    SAY(b.size > BYTES_SAID ? "\"... (%zu bytes)" : "\"", b.size);
-}
-
-static void say_request(struct buf *out, uint8_t tag, const ProtobufCMessage *message)
-{
-    const Api__PutRequest *put = (const Api__PutRequest *) message;
-    const Api__DeleteRangeRequest *del = (const Api__DeleteRangeRequest *) message;
-    const Api__TxnRequest *txn = (const Api__TxnRequest *) message;
-    const char *name = message->descriptor->short_name;
-    if (tag == TAG_PUT) {
-        say_bytes(out, "put ", PB_BYTES(put->key));
-        say_bytes(out, " ", PB_BYTES(put->value));
-    } else if (tag == TAG_DELETE) {
-        say_bytes(out, "del ", PB_BYTES(del->key));
-        if (del->range_end.len > 0) {
-            say_bytes(out, " up to ", PB_BYTES(del->range_end));
-        }
-    } else if (tag == TAG_TXN) {
-        SAY("txn: %zu compared, then %zu to do, else %zu", txn->n_compare, txn->n_success,
-            txn->n_failure);
-    } else if (tag == TAG_LEASE_RENEW || tag == TAG_LEASE_EXPIRE || tag == TAG_RAISE) {
-        SAY(tag == TAG_RAISE         ? "raise revision"
-            : tag == TAG_LEASE_RENEW ? "lease renew"
-                                     : "lease expire");
-    } else { /* AuthUserAddRequest gives "auth user add" */
-        for (size_t i = 0; name[i] != '\0' && strcmp(name + i, "Request") != 0; i++) {
-            SAY(i > 0 && isupper(name[i]) ? " %c" : "%c", tolower(name[i]));
-        }
-    }
-}
-
-void state_say_command(struct buf *out, struct command command)
-{
-    (void) command_open(&command); /* who asked is not told */
-    const struct request_type *type = request_type_find(command.tag);
-    ProtobufCMessage *message = NULL;
-    struct arena arena;
-    arena_init(&arena, DECODE_CHUNK, DECODE_MAX);
-    if (type == NULL || pb_unpack(type->request, command.payload, &arena, &message) != OK) {
-        SAY("an unknown command");
-    } else {
-        say_request(out, command.tag, message);
-    }
-    arena_release(&arena);
-}
-
 static int provide_rows(struct state_result *res, struct store *store)
 {
     uint8_t key[STATE_ROW_KEY_SIZE];
@@ -470,8 +415,10 @@ int state_say_keys(struct buf *out, struct state *s, struct store *store, uint32
     if (err == OK && (err = res->err) == OK) {
         const Api__RangeResponse *found = (const Api__RangeResponse *) res->response;
         for (size_t i = 0; i < found->n_kvs; i++) {
-            say_bytes(out, "  ", PB_BYTES(found->kvs[i]->key));
-            say_bytes(out, " is ", PB_BYTES(found->kvs[i]->value));
+            SAY("  ");
+            words_quoted(out, PB_BYTES(found->kvs[i]->key));
+            SAY(" is ");
+            words_quoted(out, PB_BYTES(found->kvs[i]->value));
             SAY(", since revision %" PRId64 "\n", found->kvs[i]->mod_revision);
         }
     }

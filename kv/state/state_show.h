@@ -1,6 +1,6 @@
 /*
- * state_show.h - rows of the state and commands of the log: as JSON for `synod dump`, and in words
- * for `synod inspect`.
+ * state_show.h - rows of the state and commands of the log as JSON for `synod dump`, and keys in
+ * words for `synod inspect`.
  *
  * The first two functions add members to the open object. Without `secrets` they leave out the
  * hashes of passwords and the key that signs tokens. docs/guide/repair.md lists the members.
@@ -20,10 +20,6 @@ MUST_USE int state_show_row(struct json *j, struct bytes key, struct bytes row, 
 
 /* A payload that this program cannot decode counts as a secret. */
 void state_show_command(struct json *j, struct command command, bool secrets);
-
-/* Appends a few words, such as `put "a" "1"`. They never hold a password, and long keys and values
- * are cut. What does not fit into `out` is left out. */
-void state_say_command(struct buf *out, struct command command);
 
 /* Appends a line for each of the first `count` keys. It blocks to read their values from the store
  * that `s` was restored from. Errors: ERR_CORRUPT, ERR_IO. */

@@ -10,6 +10,7 @@
 #include "kv/state/session/session.h"
 #include "kv/state/state.h"
 #include "kv/state/state_show.h"
+#include "kv/state/words.h"
 #include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
 
@@ -56,7 +57,7 @@ static void run(uint8_t tag, struct bytes in, struct arena *a)
     struct buf text;
     buf_init(&text, SIZE_MAX / 2);
     state_show_command(&(struct json){.out = &text}, command, false);
-    state_say_command(&text, command);
+    words_command(&text, command);
     buf_release(&text);
     struct state_result *first = apply(s, &command);
     uint64_t hash = state_hash(s);

@@ -308,9 +308,9 @@ def test_inspect_tells_the_word_and_the_open_slots_of_each_engine():
     """The last node of three takes a put that cannot be chosen."""
     patient = {"storage": {"reserve": "false"}, **STEADY}
     for engine, word, last in (
-            ("raft", r"Its term is (\d+)\. In that term it has voted for node {id},", r'accepted term \1 put "b" "2"'),
-            ("multipaxos", r"promised ballot (\d+\.{id}) ", r'accepted ballot \1 put "b" "2"'),
-            ("paxos", r"For slot \d it has promised ballot \d+\.{id}\.", r'applied ballot \S+ put "a" "1"')):
+            ("raft", r"Its term is (\d+)\. In that term it has voted for node {id},", r'accepted term \1 put b=2'),
+            ("multipaxos", r"promised ballot (\d+\.{id}) ", r'accepted ballot \1 put b=2'),
+            ("paxos", r"For slot \d it has promised ballot \d+\.{id}\.", r'applied ballot \S+ put a=1')):
         with Cluster(nodes=3, engine=engine, sections=patient) as c:
             c.start()
             for words in (["user", "add", "root:secret"], ["put", "a", "1"]):
@@ -325,7 +325,7 @@ def test_inspect_tells_the_word_and_the_open_slots_of_each_engine():
             wait_for(lambda: re.search(wanted, inspect(node)), "the write")
             c.kill()
             before = tree(node.data_dir)
-            told = inspect(node, "is stopped", "on disk: 2 of 3", wanted, "with 1 key", r"auth user add \d",
+            told = inspect(node, "is stopped", "on disk: 2 of 3", wanted, "with 1 key", r"auth user add root \d",
                            *(f" {p.name} " for p in Path(node.data_dir).iterdir()))
             assert ("is open" in told) == (engine != "paxos") and tree(node.data_dir) == before, told
             said(synod("inspect", os.path.dirname(node.data_dir)), LOCAL, "directory of one node")
