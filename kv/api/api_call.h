@@ -308,6 +308,10 @@ void api_lock_abandoned(struct api *a, const struct replica_reply *reply);
 int api_snapshot(struct api_call *call, const struct ProtobufCMessage *request);
 extern const struct api_stream_ops api_snapshot_stream;
 
+/* The method Live.Log. */
+int api_log(struct api_call *call, const struct ProtobufCMessage *message);
+extern const struct api_stream_ops api_log_stream;
+
 /* Hands the call to replica_change. `answer` gets the reply, even an error, and must end the call.
  * Errors: those of replica_change. */
 MUST_USE int api_change(struct api_call *call, struct replica_change_args args,

@@ -14,8 +14,8 @@
     X(cluster_up) X(cluster_down) X(cluster_status) X(cluster_start) X(cluster_stop) \
     X(cluster_restart) X(cluster_logs) X(cluster_init) X(cluster_engine) X(cluster_renew) \
     X(cluster_format) \
-    X(serve) X(etcd) X(cert) X(status) X(why) X(top) X(alarm_list) X(alarm_disarm) X(hash) \
-    X(defrag) X(release) \
+    X(serve) X(etcd) X(cert) X(status) X(why) X(top) X(log) X(alarm_list) X(alarm_disarm) \
+    X(hash) X(defrag) X(release) \
     X(snapshot_save) X(snapshot_status) X(snapshot_restore) X(archive_run) X(archive_list) \
     X(archive_check) X(migrate) X(inspect) X(check) X(dump_log) X(dump_state) X(dump_leveldb) \
     X(repair_plan) X(repair_apply) \

@@ -145,6 +145,19 @@ struct replica_log_position replica_log_position(const struct replica *r)
                                           .state_hash = whole ? state_hash(state) : 0};
 }
 
+bool replica_log_configuration(const struct replica *r, uint32_t number,
+                               struct configuration *ret_configuration)
+{
+    if (number > r->ctx.configuration) {
+        return false;
+    }
+    (void) consensus_configuration(r->ctx.consensus, number, ret_configuration);
+    if (number == 0) { /* The engine does not know the first format. */
+        ret_configuration->format = r->formation.table.format;
+    }
+    return true;
+}
+
 int replica_log_read(struct replica *r, struct log_span span, struct buf *run, uint32_t *ret_count)
 {
     return log_reader_read(&r->log_reader, span, run, ret_count);
@@ -158,6 +171,11 @@ int replica_log_load(struct replica *r, uint64_t call, struct log_span span)
                         span);
     }
     return err;
+}
+
+struct entry_list replica_log_take(struct replica *r, uint64_t first)
+{
+    return log_reader_take(&r->log_reader, first);
 }
 
 int replica_defragment(struct replica *r, uint64_t call)

@@ -1,5 +1,6 @@
 /*
- * replica_log.h - gives a client the entries that a node has applied, for an archive.
+ * replica_log.h - gives a client the entries that a node has applied, for an archive, and
+ * loads old entries for `synod log`.
  *
  * A reader has no effect on the node: the log is trimmed as if nobody read it. Entries travel, and
  * are archived, in runs. Each entry of a run is, little-endian:
@@ -11,6 +12,8 @@
 
 #include "consensus/value.h"
 
+struct configuration;
+struct entry_list;
 struct replica;
 
 enum {
@@ -32,6 +35,11 @@ struct replica_log_position {
 
 struct replica_log_position replica_log_position(const struct replica *r);
 
+/* Finds the configuration with this number, and returns false if the node has not reached it. The
+ * members of configuration 0 have no names or addresses. */
+bool replica_log_configuration(const struct replica *r, uint32_t number,
+                               struct configuration *ret_configuration);
+
 /* Both ends are included, and `last` is not above the index of a position. */
 struct log_span {
     uint64_t first;
@@ -46,6 +54,10 @@ MUST_USE int replica_log_read(struct replica *r, struct log_span span, struct bu
 /* Opens a call that is answered, without a result, when replica_log_read is worth another try.
  * Errors: those that replica.h lists for all client calls. */
 MUST_USE int replica_log_load(struct replica *r, uint64_t call, struct log_span span);
+
+/* Takes the entries of the last load, if they begin at `first`. Otherwise the list is empty. The
+ * caller releases it. */
+struct entry_list replica_log_take(struct replica *r, uint64_t first);
 
 /* Appends one entry to a run. */
 void log_run_add(struct buf *run, const struct value *value);

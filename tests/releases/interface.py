@@ -32,7 +32,7 @@ CLIENT_COMMANDS = """
     put a 1; put a 2 --prev-kv; put b 1; get a --prefix; get a z --limit 1; txn; del t --prev-kv; compact 3;
     revert a --revision 3; export; import /dev/null; ls;
     status; members; member list; member add --dry-run --learner --peer 127.0.0.1:1 --client 127.0.0.1:2;
-    member update n1 --name m1; why; hash; defrag; alarm list; alarm disarm;
+    member update n1 --name m1; why; log; hash; defrag; alarm list; alarm disarm;
     lease grant 600; put held 1 --lease LEASE; get held; lease ttl LEASE --keys; lease list;
     lease keep-alive LEASE --once; lease revoke LEASE;
     cluster init; cluster format; cluster engine multipaxos; cluster renew; snapshot save SNAPSHOT;

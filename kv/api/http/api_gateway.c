@@ -97,6 +97,7 @@ static const struct gateway_route {
     {"live/look", "/synod.Live/Look", ONE},
     {"live/why", "/synod.Live/Why", ONE},
     {"live/watchers", "/synod.Live/Watchers", ONE},
+    {"live/log", "/synod.Live/Log", ONE},
     {"live/process", "/synod.Live/Process", ONE},
 };
 
@@ -104,8 +105,8 @@ static const struct gateway_route {
 static bool sender_may(enum api_sender sender, const char *path)
 {
     static const char *const paths[] = {
-        "live/look",        "live/why",          "live/watchers", "kv/range",      "lease/leases",
-        "lease/timetolive", "auth/authenticate", "auth/user/get", "auth/role/get",
+        "live/look",    "live/why",         "live/watchers",     "live/log",      "kv/range",
+        "lease/leases", "lease/timetolive", "auth/authenticate", "auth/user/get", "auth/role/get",
     };
     bool may = sender >= (strcmp(path, "live/process") == 0 ? API_LOCAL_PAGE : API_PROGRAM);
     for (size_t i = 0; i < ARRAY_SIZE(paths) && !may; i++) {

@@ -144,6 +144,7 @@ static int live_look(struct api_call *call, const struct ProtobufCMessage *reque
     view.epoch = PB_TEXT(why_epoch(view.status, api_arena(a)));
     view.auth = auth_enabled(replica_state(api_replica(a)));
     view.processes = no_processes(call) == NULL;
+    view.shows_log = true;
     add_faults(a, &view);
     api_answer(call, view.status->header, &view.base);
     return OK;
@@ -273,6 +274,7 @@ const struct api_method api_live_methods[] = {
     {"/synod.Live/Look", live_look, NULL, 0, NULL, API_GUEST},
     {"/synod.Live/Why", live_why, &api__why_request__descriptor, 0, NULL, API_OPEN},
     {"/synod.Live/Watchers", live_watchers, NULL, 0, NULL, API_USER_HERE},
+    {"/synod.Live/Log", api_log, &api__log_request__descriptor, 0, &api_log_stream, API_ROOT_HERE},
     {"/synod.Live/Process", live_process, &api__process_request__descriptor, 0, NULL,
      API_ROOT_HERE},
     {0},

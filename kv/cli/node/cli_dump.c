@@ -60,6 +60,13 @@ static int dump(struct cli *cli, const struct cli_args *args, struct dump_option
                         "missing or old; 'synod check --data-dir %s' says what to do",
                         options.part > DUMP_LEVELDB ? "NODE_DIR" : shell_word(options.dir).text);
     }
+    if (err == ERR_LOCKED && options.part == DUMP_LOG) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "the node that uses %s is running; 'synod log' shows its log meanwhile; "
+                        "for a dump, stop it first, if 'synod status' shows that the cluster can "
+                        "tolerate losing it",
+                        options.dir);
+    }
     return err == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
 }
 

@@ -43,27 +43,35 @@ void log_reader_release(struct log_reader *l)
     entry_list_release(&l->loaded);
 }
 
+struct entry_list log_reader_take(struct log_reader *l, uint64_t first)
+{
+    struct entry_list taken = {0};
+    if (l->loaded.count > 0 && l->loaded.entries[0].index == first) {
+        taken = l->loaded;
+        l->loaded = (struct entry_list) {0};
+    }
+    return taken;
+}
+
 int log_reader_read(struct log_reader *l, struct log_span span, struct buf *run,
                     uint32_t *ret_count)
 {
     ASSERT(span.first <= span.last);
     ASSERT(span.last <= log_commit(l->ctx->log));
-    const bool loaded = l->loaded.count > 0 && l->loaded.entries[0].index == span.first;
+    struct entry_list loaded = log_reader_take(l, span.first);
     uint32_t count = 0;
     int err = OK;
     for (uint64_t index = span.first; index <= span.last && run->size < LOG_RUN_BYTES; index++) {
         struct entry entry;
-        if (loaded && count < l->loaded.count && l->loaded.entries[count].index == index) {
-            entry = l->loaded.entries[count];
+        if (count < loaded.count && loaded.entries[count].index == index) {
+            entry = loaded.entries[count];
         } else if ((err = log_entry(l->ctx->log, index, &entry)) != OK) {
             break;
         }
         log_run_add(run, entry.value);
         count++;
     }
-    if (loaded) {
-        entry_list_release(&l->loaded);
-    }
+    entry_list_release(&loaded);
     if (count == 0) {
         return err == ERR_AGAIN ? err : ERR_COMPACTED;
     }

@@ -23,10 +23,11 @@ struct log_reader {
 void log_reader_init(struct log_reader *l);
 void log_reader_release(struct log_reader *l);
 
-/* These implement replica_log_read and replica_log_load. */
+/* These implement replica_log_read, replica_log_load and replica_log_take. */
 MUST_USE int log_reader_read(struct log_reader *l, struct log_span span, struct buf *run,
                              uint32_t *ret_count);
 void log_reader_load(struct log_reader *l, struct call *call, struct log_span span);
+struct entry_list log_reader_take(struct log_reader *l, uint64_t first);
 
 /* The load has ended, without a fatal error. It empties `entries`. */
 void log_reader_loaded(struct log_reader *l, int err, struct entry_list *entries);
