@@ -18,7 +18,7 @@ OBJ_proto += $(GEN_C:$(GEN)/%.c=$(OBJ)/gen/%.o)
 # The live page.
 EMBED_live_html := kv/api/http/page/live.html
 EMBED_live_style := kv/api/http/page/live.css
-EMBED_live_script := $(addprefix kv/api/http/page/,text.js cluster.js picture.js faults.js charts.js data.js live.js)
+EMBED_live_script := $(addprefix kv/api/http/page/,text.js cluster.js picture.js faults.js log.js charts.js data.js live.js)
 
 LIBRARIES := $(FOLDERS:%=$(OUT)/lib%.a)
 PROGRAMS := $(BIN)/synod $(BIN)/synod-bench $(BIN)/synod-sim

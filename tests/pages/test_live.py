@@ -11,9 +11,10 @@ import subprocess
 import threading
 import urllib.request
 
-from browser import DESK, PHONE, Keys, driver, view
+from browser import DESK, LAPTOP, PHONE, Keys, driver, view
+from pending_put import put_in_flight
 from selenium.common import StaleElementReferenceException
-from synod_cluster import OK, SYNOD, LocalCluster, free_ports, synod, wait_for
+from synod_cluster import OK, STEADY, SYNOD, LocalCluster, free_ports, synod, wait_for
 
 HOSTILE = "<img src=x onerror=alert(1)>"
 # A browser logs each call that fails, and no page can stop it.
@@ -285,6 +286,58 @@ def test_the_page_sets_shows_and_heals_faults():
             same_words(page, c, "nothing is wrong")
 
 
+def grid(page):
+    """Returns the rows of the log's grid, with a text for each member."""
+    return page.js("""return [...$('grid').rows].map(row => [...row.cells].flatMap(cell =>
+        Array(cell.colSpan).fill(cell.innerText.replace(/\\s+/g, ' '))));""")
+
+
+def test_the_grid_shows_an_open_entry_and_five_nodes_fit_a_laptop():
+    with LocalCluster(nodes=5, sections=STEADY) as c:
+        c.command("up", "--detach")
+        leader = c.wait_leader()
+        c.put("k", HOSTILE + "\x1b")
+        with live(c, 1, LAPTOP) as page:
+            hostile = f'put k="{HOSTILE}\\x1b"'
+            wait_for(lambda: [text.partition(" ")[2] for text in grid(page)[-1][1:]] == [hostile] * 5, "the put")
+            assert grid(page)[0][leader] == f"n{leader} leader" and not page.all("#grid img")
+
+            click(page, f"#targets label:nth-child({leader}) input")
+            click(page, "#breaker button", "Isolate")
+            page.find("#active", f"isolate n{leader}")
+            with put_in_flight(c[leader], "size", "1"):
+                page.find("#grid td.open", "put size=1")
+            row, = (row[1:] for row in grid(page) if "size=1" in row[leader])
+            assert [bool(re.fullmatch(r"t\d+ put size=1 open", text)) for text in row] == [i == leader for i in c.ids]
+            page.find("#grid th", f"n{leader} cut off")
+            page.js("scrollTo(0, 0);")
+            for selector in "#breaker", "#picture", "#grid", "#node-5 .kill":
+                bottom = page.js("return arguments[0].getBoundingClientRect().bottom;", page.find(selector))
+                assert bottom <= 768, selector
+
+            wait_for(lambda: c.cli("put", "color", "blue", node=leader % 5 + 1).returncode == OK, "a new leader")
+            click(page, "#words button", "Heal")
+            wait_for(lambda: any(all(text.endswith("put color=blue") for text in row[1:]) for row in grid(page)),
+                     "equal logs")
+            assert "size" not in page.text("#grid")
+            page.resize(PHONE)
+
+
+def test_the_grid_shows_promises_and_the_page_explains_a_high_ballot():
+    with LocalCluster(engine="paxos", sections=STEADY) as c:
+        c.command("up", "--detach")
+        c.put("a", "1", node=1)
+        c.command("restart", "n1")
+        c.put("b", "2", node=1)
+        c.command("stop", "n3")
+        c.command("isolate", "n1")
+        with put_in_flight(c[1], "c", "3"), live(c, 1, DESK) as page:
+            page.expected = DEAD_NODE
+            page.find("#grid td.open", "promised")
+            assert re.fullmatch(r"b\d{4}\.1 promised", grid(page)[-1][1]) and grid(page)[0][3] == "n3 unreachable"
+            page.find("#ballots", "A node that restarts skips")
+
+
 def test_a_user_sees_its_keys_and_only_root_has_buttons():
     with LocalCluster() as c:
         c.command("up", "--detach")
@@ -309,16 +362,18 @@ def test_a_user_sees_its_keys_and_only_root_has_buttons():
                 page.find("#rows", "blue")
                 click(page, "#search button")
                 page.find("#about", "Your roles do not let you")
+                page.find("#notation", "Log in as root")
                 assert not buttons(page) and "secret" not in page.text()
                 click(page, "#logout")
                 login(page, "root", "s3cret")
                 page.find("#rows", "secret")
+                page.find("#grid", "auth enable")
                 if width == PHONE:  # the token goes to another node than the page's own
                     press(page, 2, "Stop")
                     page.find("#findings", "n2: unreachable")
                     page.find("#verdict", "2 of 3, leader")
                 click(page, "#logout")
-                assert "secret" not in page.js("return document.body.textContent;")
+                assert not re.search("secret|auth enable", page.js("return document.body.textContent;"))
 
 
 def test_who_listens_in_the_place_of_a_dead_member_gets_no_password_and_no_token():
@@ -361,6 +416,7 @@ def test_who_listens_in_the_place_of_a_dead_member_gets_no_password_and_no_token
                     assert not given, given
                     click(page, "#watches")
                     page.find("#about", "at 2 of 3 nodes")
+                    page.find("#grid th", "n3 cannot log in")
                     assert not given, given
             finally:
                 server.shutdown()

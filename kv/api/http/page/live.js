@@ -11,6 +11,7 @@ sessionStorage.removeItem('kept');
 const cluster = new Cluster(), session = new Session(cluster);
 const nodeList = new NodeList(cluster, session), charts = new Charts(kept.samples ?? []);
 const browser = new Browser(session, kept.place), faults = new Faults(nodeList);
+const logGrid = new LogGrid(session);
 let renewing = false;
 
 /* The only words that are the page's own: no node is there to give any. */
@@ -55,6 +56,7 @@ function draw() {
     drawPicture($('picture'), cluster);
     nodeList.draw();
     faults.draw();
+    logGrid.update();
 }
 
 $('login').onsubmit = async event => {

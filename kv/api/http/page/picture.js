@@ -114,6 +114,15 @@ function roundTripsOf(cluster, id) {
     return times.length > 0 ? `round trip to ${times.join(', ')}` : '';
 }
 
+/* Explains the ballot of this view, and why its round may be high. Raft has no ballots. */
+function ballotNote({epoch, known: {engine}}) {
+    const [round, node] = epoch.split('.');
+    if (!num(node)) return '';
+    const text = `Ballot ${epoch} is round ${round} of node ${node}.`;
+    return engine !== 'paxos' ? text : `${text} Basic Paxos reserves 1,024 rounds at a time on ` +
+        'disk. A node that restarts skips the rest of them, so that it never reuses a ballot.';
+}
+
 class NodeList {
     constructor(cluster, session) {
         Object.assign(this, {cluster, session, pressed: new Map()});
@@ -167,9 +176,9 @@ class NodeList {
 
     make({id}) {
         const li = el(null, 'li', '', {id: `node-${id}`}), head = el(li, 'div.head');
-        const title = el(head, 'p'), bar = el(li, 'div.bar');
+        const role = el(li, 'p.role.dim'), bar = el(li, 'div.bar');
         li.parts = {
-            name: el(title, 'b'), role: el(title, 'span.dim'), figures: el(li, 'p.figures'),
+            name: el(head, 'b'), role, figures: el(li, 'p.figures'),
             trips: el(li, 'p.trips.dim'),
             kill: el(head, 'button.kill', 'Kill', {title: 'Kill it immediately, as a crash would'}),
             power: el(head, 'button.power'),
@@ -200,12 +209,13 @@ class NodeList {
         const lowest = Math.min(to, ...indexes);
         const from = Math.max(0, lowest - Math.max(10, Math.ceil((to - lowest) / 3)));
         say($('window'), indexes.length > 0 ? `Entries ${whole(from + 1)} to ${whole(to)}:` : '');
+        say($('ballots'), ballotNote(cluster.view));
         fill($('nodes'), cluster.members, m => m.id, m => this.make(m), (li, m) => {
             const view = cluster.endpoint(m.id)?.view, log = logs.get(m.id), parts = li.parts;
             const epoch = view && (view.known.engine === 'raft' ? 'term ' : 'ballot ') + view.epoch;
             li.className = view ? '' : 'silent';
-            say(parts.name, `${cluster.nameOf(m.id)} `);
-            say(parts.role, [roleOf(cluster, m), epoch, m.client].filter(Boolean).join(' · '));
+            say(parts.name, cluster.nameOf(m.id));
+            say(parts.role, [roleOf(cluster, m), epoch].filter(Boolean).join(' · '));
             for (const [kind, bar] of parts.bars) {
                 bar.hidden = !(log[kind] > from);
                 bar.style.width = `${100 * ((log[kind] ?? from) - from) / (to - from)}%`;
@@ -213,7 +223,7 @@ class NodeList {
             fill(parts.figures, figuresOf(view, log), ([label]) => label,
                  ([label]) => el(el(null, 'span', `${label} `), 'b').parentNode,
                  (span, [, text]) => say(span.lastChild, text));
-            say(parts.trips, roundTripsOf(cluster, m.id));
+            say(parts.trips, [m.client, roundTripsOf(cluster, m.id)].filter(Boolean).join(' · '));
             this.updateButtons(parts, m);
         });
     }

@@ -1,0 +1,119 @@
+/*
+ * log.js - the last slots of each member's log, side by side, as `synod log` shows them.
+ *
+ * Neighbours that agree on a slot share its cell, so five members fit and a difference stands out.
+ */
+
+const LOG_ROWS = 8;
+
+/* Says what is special about a member that answers, by its own view of the cluster. */
+function remarkOf(cluster, id) {
+    const hasQuorum = node => {
+        const voters = cluster.endpoint(node).view.known.members
+            .filter(m => !m.suffrage || m.suffrage === 'VOTER');
+        return 2 * voters.filter(m => hears(cluster, node, m.id)).length > voters.length;
+    };
+    if (!hasQuorum(id)) return cluster.answering.some(e => hasQuorum(e.id)) ? 'cut off' : 'no quorum';
+    return cluster.endpoint(id).view.status.synod_role === 'leader' ? 'leader' : '';
+}
+
+/* Returns a member's column: {name, remark}, and {first, last, slots} if it shows its log. */
+async function loadColumn(session, {id, invited}, from, to) {
+    const cluster = session.cluster, at = cluster.endpoint(id), name = cluster.nameOf(id);
+    if (!at) return {name, remark: invited ? 'invited' : 'unreachable'};
+    if (!at.view.shows_log) return {name, remark: 'too old'};
+    if (!session.nodes.includes(at)) return {name, remark: 'cannot log in'};
+    const remark = remarkOf(cluster, id), slots = new Map();
+    let answer = {next: from};
+    try {
+        for (let calls = 0; answer.next && calls < LOG_ROWS; calls++) {
+            answer = await session.call('live/log', {from: answer.next, to}, {at, ms: LOOK_MS});
+            for (const slot of answer.slots ?? []) slots.set(num(slot.slot), slot);
+        }
+    } catch (error) {
+        if ([DENIED, UNAUTHENTICATED].includes(error.code)) return {name, remark: 'cannot log in'};
+        return {name, remark: error.code === 0 ? 'no answer' : 'refuses', why: error.message};
+    }
+    return {name, remark, slots, first: num(answer.first), last: num(answer.last)};
+}
+
+/* Returns the class of a cell, and its three texts. Only the middle one may be cut. */
+function cellOf({slots, first, last}, index, isTop) {
+    const absent = text => ['absent', '', text, ''];
+    if (!slots) return absent('');
+    if (index < first) return absent('trimmed');
+    if (!slots.has(index)) return absent(!isTop ? '' : last ? `ends at slot ${last}` : 'empty');
+    const {epoch = '', value, commands = 1, committed, promised} = slots.get(index);
+    if (!value) return promised ? ['open', promised, '', 'promised'] : absent('hole');
+    const marks = [commands > 1 && `+${commands - 1}`, !committed && 'open'].filter(Boolean);
+    return [committed ? 'committed' : 'open', epoch,
+            promised ? `${value}; promised ${promised}` : value, marks.join(' ')];
+}
+
+class LogGrid {
+    constructor(session) {
+        /* `end` is the last slot of any log. Unlike a node's status, it counts promises. */
+        Object.assign(this, {session, cluster: session.cluster, loading: false, end: 0});
+    }
+
+    /* After each round, and after a login or its end. Nothing stays for the next user. */
+    async update() {
+        const {session, cluster} = this;
+        if (!session.root) return this.clear('Log in as root to see the log.');
+        if (this.loading || !cluster.why) return;
+        const to = Math.max(this.end,
+                            ...cluster.answering.map(e => num(e.view.status.synod_last_index)));
+        const from = Math.max(1, to - LOG_ROWS + 1);
+        this.loading = true;
+        const columns = await Promise.all(cluster.members.map(m => loadColumn(session, m, from, to)))
+            .finally(() => this.loading = false);
+        this.end = Math.max(0, ...columns.map(c => c.last ?? 0));
+        if (session.root) this.draw(columns, from, to);
+    }
+
+    clear(note) {
+        $('grid').tHead.rows[0].replaceChildren();
+        $('grid').tBodies[0].replaceChildren();
+        say($('notation'), note);
+    }
+
+    draw(columns, from, to) {
+        const table = $('grid'), slotWidth = Math.max(4, `${to}`.length) + 2, rows = [];
+        const heads = [{name: 'slot'}, ...columns].map((c, i) => ({...c, id: JSON.stringify(
+            [i, c.name, c.remark, c.why])}));
+        fill(table.tHead.rows[0], heads, head => head.id, ({name, remark, why}) => {
+            const th = el(null, 'th', name, {scope: 'col', title: why ?? remark ?? ''});
+            if (remark) el(th, 'span', ` ${remark}`);
+            return th;
+        });
+        table.rows[0].cells[0].style.width = `${slotWidth}ch`;
+        table.style.minWidth = `${slotWidth + 16 * columns.length}ch`;
+        for (let index = from; index <= to; index++) {
+            rows.push([index, ...columns.map(c => cellOf(c, index, index === from))]);
+        }
+        fill(table.tBodies[0], rows, JSON.stringify, row => this.makeRow(row));
+        const epochs = this.cluster.view.known.engine === 'raft' ? 't2 is term 2'
+                                                                 : 'b5.3 is round 5 of node 3';
+        say($('notation'), rows.length === 0 ? 'No slots to show.' :
+            'A cell spans the members that agree. If it is filled, they know that it is ' +
+            `committed. ${epochs}, and +4 counts further commands.`);
+    }
+
+    makeRow([index, ...cells]) {
+        const tr = el(null, 'tr');
+        el(tr, 'th', index, {scope: 'row'});
+        cells.forEach((cell, i) => {
+            if (JSON.stringify(cell) === JSON.stringify(cells[i - 1])) {
+                tr.lastChild.colSpan++;
+                return;
+            }
+            const [kind, ...texts] = cell;
+            const td = el(tr, `td.${kind}`, '', {title: texts.filter(Boolean).join(' ')});
+            const line = el(td, 'p');
+            for (const [k, text] of texts.entries()) {
+                if (text) el(line, k === 1 ? 'span' : 'b', text);
+            }
+        });
+        return tr;
+    }
+}
