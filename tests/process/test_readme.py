@@ -16,8 +16,8 @@ import pytest
 
 from synod_cluster import OK, PATIENCE, REFUSED, ROOT, SYNOD, Skip, wait_for
 
-BLOCKS = re.findall(r"^```\n(.*?)^```", Path(ROOT, "README.md").read_text(), re.M | re.S)
-START, BREAK, COMPARE = (block.replace("\\\n", "").splitlines() for block in BLOCKS)
+BLOCKS = re.findall(r"^```(\w*)\n(.*?)^```", Path(ROOT, "README.md").read_text(), re.M | re.S)
+START, BREAK, COMPARE = (block.replace("\\\n", "").splitlines() for kind, block in BLOCKS if kind != "text")
 UNKNOWN = 4
 
 
@@ -84,6 +84,9 @@ def test_start_a_cluster_and_break_it(terminal, engine, nodes):
             "shows the members and the leader": ({OK}, "(?s)n1.*n2.*n3.*" + ("leader" if engine != "paxos" else "")),
         }
         breaking = {
+            "Basic Paxos refuses: it has no leader": ({REFUSED}, "") if engine == "paxos" else ({OK}, r"n1\) leads"),
+            "the logs differ, as below": ({OK}, r"(?m)^ +\d+ .*     \S+ put color=blue|\((open|promised .*)\)"),
+            "n1 takes over the majority's log": ({OK}, "put color=blue"),
             "n1 is now a minority": ({OK}, ""),
             "fails: n1 has no quorum": ({REFUSED, UNKNOWN}, ""),
             "the others still serve": ({OK}, "^OK\n$"),

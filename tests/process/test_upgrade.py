@@ -485,3 +485,13 @@ def test_memory_alarm_among_old_programs_and_through_a_rollback():
         wait_for(c.has_alarm, "the alarm to return")
         c.wait_equal()
         assert c.oom_kills() == 0
+
+
+def test_the_log_names_a_member_that_is_too_old_to_show_it():
+    with cluster(old("1.4.0")) as c:
+        c.start()
+        c.put("a", "1")
+        assert "cannot show the log; upgrade it" in run(c, "log", REFUSED)
+        install(c, SYNOD, 1)
+        table = run(c, "log")
+        assert "put a=1" in table and "n2 (too old)" in table and "n3 (too old)" in table, table
