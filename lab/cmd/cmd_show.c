@@ -72,8 +72,8 @@ static int write_files(const struct cmd_args *args, const struct diagram *d, str
     int err = cmd_result_end(&r, &files, error);
     if (err == OK) {
         (void) fprintf(stderr, "%s: %zu of %zu events, %.3f s to %.3f s (%s)\n",
-                       files.html[0] != '\0' ? files.html : files.json, d->count, d->total,
-                       (double) d->from_us / 1e6, (double) d->to_us / 1e6, d->why);
+                       files.html[0] != '\0' ? files.html : files.json, d->view.count, d->total,
+                       (double) d->view.from_us / 1e6, (double) d->view.to_us / 1e6, d->why);
     }
     return err;
 }
@@ -87,7 +87,7 @@ static int draw(const struct cmd_args *args, const struct diagram_log *log,
                          (double) o->result->virtual_us / 1e6);
     }
     struct diagram *d = diagram_new(log, o);
-    if (d->count == 0) {
+    if (d->view.count == 0) {
         (void) fprintf(stderr, "synod-sim show: nothing happens in this window\n");
     }
     if (cmd_given(args, "text") || !files) {

@@ -1,6 +1,6 @@
 /*
- * diagram.c - what of a run is shown: recording, choosing the window, who led and who was down. See
- * diagram.h; drawing is in diagram_json.c and diagram_text.c, words in diagram_words.c.
+ * diagram.c - what of a run is shown: recording, choosing the window, and the spans of faults. See
+ * diagram.h; drawing is in diagram_json.c and diagram_words.c.
  */
 #include "lab/page/diagram.h"
 
@@ -10,7 +10,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "lab/play/play_tally.h"
 #include "lab/support/own_engine.h"
 
 /* ---- Recording ---- */
@@ -39,32 +38,17 @@ void diagram_log_free(struct diagram_log *log)
     }
 }
 
-/* A write that became durable tells what was in it, and since when it was under way. */
-static void find_write(const struct diagram_log *log, struct diagram_event *event)
+/* Returns the kind of step that an event of the trace reports, or STEP_NONE. */
+static uint8_t step_of(uint8_t kind, const char *note)
 {
-    enum { LOOK_BACK = 4096 };
-    uint64_t end = log->count > LOOK_BACK ? log->count - LOOK_BACK : 0;
-    for (uint64_t i = log->count; i > end; i--) {
-        const struct diagram_event *e = &log->events[i - 1];
-        if (e->kind == TRACE_WRITE && e->node == event->node && e->ctx == event->ctx) {
-            event->end_us = e->time_us;
-            event->index = e->index;
-            event->last = e->last;
-            return;
-        }
-    }
+    return kind == TRACE_FAULT && note != NULL ? scenario_note_kind(note) : STEP_NONE;
 }
 
 /* Both ends of a link tell of its fault; it is one of the network. */
 static bool is_link_fault(const struct trace_event *e)
 {
-    static const char *const notes[] = {"cut", "join", "clog", "link"};
-    for (size_t i = 0; e->kind == TRACE_FAULT && e->note != NULL && i < ARRAY_SIZE(notes); i++) {
-        if (strcmp(e->note, notes[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
+    uint8_t kind = step_of(e->kind, e->note);
+    return kind != STEP_NONE && scenario_step_names_link(kind);
 }
 
 static bool is_known(const struct diagram_log *log, const struct diagram_event *event)
@@ -97,7 +81,7 @@ static void record_trace(void *ctx, const struct trace_event *e)
         .last = e->last,
         .ctx = e->ctx,
         .note = e->note,
-        .node = is_link_fault(e) ? 0 : e->node,
+        .node = is_link_fault(e) || e->node > SCENARIO_NODES_MAX ? 0 : e->node,
         .to = e->to,
         .configuration = e->configuration,
         .engine = e->engine,
@@ -106,7 +90,8 @@ static void record_trace(void *ctx, const struct trace_event *e)
     };
 
     if (e->kind == TRACE_DURABLE) {
-        find_write(ctx, &event);
+        const struct diagram_log *log = ctx;
+        diagram_find_write(log->events, log->count, &event);
     }
     /* Messages come by themselves, and a read is shown by its call. */
     if (e->kind != TRACE_SEND && e->kind != TRACE_RECEIVE && e->kind != TRACE_READ_ASKED) {
@@ -145,31 +130,6 @@ struct run_hooks diagram_hooks(struct diagram_log *log)
         .message = record_message,
         .message_ctx = log,
     };
-}
-
-/* ---- What is shown ---- */
-
-uint32_t diagram_lane(const struct diagram_event *e)
-{
-    return e->node <= SCENARIO_NODES_MAX ? e->node : 0;
-}
-
-static bool is_shown(const struct diagram_options *o, const struct diagram_event *e)
-{
-    switch (e->kind) {
-    case DIAGRAM_MESSAGE:
-        return o->all || !play_is_beat(e->message);
-    case TRACE_WRITE: /* seen by the bar that ends in DURABLE */
-    case TRACE_APPLY:
-    case TRACE_CHOSEN: /* COMMIT follows, the messages say the rest */
-    case TRACE_PROPOSE:
-    case TRACE_READ_READY:
-    case TRACE_MARK:
-    case TRACE_DROP:
-        return o->all;
-    default:
-        return true;
-    }
 }
 
 /* ---- The window ---- */
@@ -272,10 +232,11 @@ static size_t find_opening(const struct choice *c, uint32_t max, const char **wh
     return begin;
 }
 
-/* Sets d->events, count, from_us, to_us, why from all shown events. */
+/* Sets the events and times of the view, and `why`, from all shown events. */
 static void choose_window(struct diagram *d, const struct choice *c)
 {
     const struct diagram_options *o = d->options;
+    struct diagram_view *v = &d->view;
     size_t begin;
     size_t end;
     if (o->from_us != 0 || o->to_us != 0) {
@@ -297,48 +258,19 @@ static void choose_window(struct diagram *d, const struct choice *c)
         begin = c->count > o->max ? u64_min(begin, c->count - o->max) : 0;
         end = c->count - begin > o->max ? begin + o->max : c->count;
     }
-    d->count = end - begin;
-    memmove(d->events, c->events + begin, d->count * sizeof(const struct diagram_event *));
-    d->from_us = o->from_us != 0 || d->count == 0 ? o->from_us : d->events[0]->time_us;
-    d->to_us = d->count == 0 ? d->from_us : d->events[d->count - 1]->time_us;
-    d->red = o->result->red && o->result->at_us >= d->from_us &&
+    v->count = end - begin;
+    memmove(v->events, c->events + begin, v->count * sizeof(const struct diagram_event *));
+    v->from_us = o->from_us != 0 || v->count == 0 ? o->from_us : v->events[0]->time_us;
+    v->to_us = v->count == 0 ? v->from_us : v->events[v->count - 1]->time_us;
+    d->red = o->result->red && o->result->at_us >= v->from_us &&
              (end == c->count || o->result->at_us <= c->events[end]->time_us) &&
              (o->to_us == 0 || o->result->at_us <= o->to_us);
-    if (d->red && o->result->at_us > d->to_us) {
-        d->to_us = o->result->at_us;
+    if (d->red && o->result->at_us > v->to_us) {
+        v->to_us = o->result->at_us;
     }
 }
 
 /* ---- Spans ---- */
-
-enum { ALL_SPANS = 0xff, UNTIL_ENDED = 0 };
-
-/* A span of 0 us lasts until end_spans. */
-static void add_span(struct diagram *d, const struct diagram_event *e, uint8_t kind,
-                     uint64_t lasts_us)
-{
-    if ((d->spans_count & (d->spans_count + 1)) == 0) { /* doubles */
-        d->spans = xrealloc(d->spans, 2 * (d->spans_count + 1) * sizeof *d->spans);
-    }
-    d->spans[d->spans_count++] = (struct diagram_span){
-        .from_us = e->time_us,
-        .to_us = lasts_us == UNTIL_ENDED ? UINT64_MAX : e->time_us + lasts_us,
-        .cause = e,
-        .lane = diagram_lane(e),
-        .kind = kind,
-    };
-}
-
-/* Of its lane, those of these kinds: a bit for each. */
-static void end_spans(struct diagram *d, const struct diagram_event *e, uint32_t kinds)
-{
-    for (size_t i = 0; i < d->spans_count; i++) {
-        struct diagram_span *s = &d->spans[i];
-        if (s->lane == diagram_lane(e) && (kinds & 1u << s->kind) != 0) {
-            s->to_us = u64_min(s->to_us, e->time_us);
-        }
-    }
-}
 
 /* How long the step that did this lasts, for faults that end by themselves: the one at that time,
  * else one with a condition. */
@@ -356,80 +288,33 @@ static uint64_t step_lasts(const struct scenario *s, uint64_t time_us, uint8_t k
     return lasts;
 }
 
-/* Returns whether the note says that a node has stopped without a step of the script. */
+/* Whether the note says that a node has stopped by itself, and not by a step. */
 static bool is_failure(const char *note)
 {
-    return strncmp(note, "ERR_", 4) == 0 || strcmp(note, "does not start") == 0;
+    return note != NULL && (strncmp(note, "ERR_", 4) == 0 || strcmp(note, "does not start") == 0);
 }
 
-static void note_fault(struct diagram *d, const struct diagram_event *e)
+static void add_fault_span(struct diagram *d, const struct diagram_event *e)
 {
-    const struct scenario *s = d->options->scenario;
-    const char *note = e->note == NULL ? "" : e->note;
-    uint8_t kind = scenario_note_kind(note);
-    enum step_span span = kind == STEP_NONE ? STEP_SPAN_NONE : scenario_step_span(kind);
-    if (span == STEP_SPAN_DOWN || is_failure(note)) {
-        end_spans(d, e, ALL_SPANS);
-        add_span(d, e, SPAN_DOWN, UNTIL_ENDED);
-    } else if (span == STEP_SPAN_PAUSED) {
-        add_span(d, e, SPAN_PAUSED, step_lasts(s, e->time_us, kind));
-    } else if (span == STEP_SPAN_HUNG) {
-        add_span(d, e, SPAN_DISK, step_lasts(s, e->time_us, kind));
+    const uint8_t kind = step_of(e->kind, e->note);
+    const enum step_span span = kind == STEP_NONE ? STEP_SPAN_NONE : scenario_step_span(kind);
+    if (span == STEP_SPAN_DOWN || is_failure(e->note)) {
+        diagram_add_span(&d->view, e, SPAN_DOWN, 0);
+    } else if (span != STEP_SPAN_NONE) {
+        diagram_add_span(&d->view, e, span == STEP_SPAN_PAUSED ? SPAN_PAUSED : SPAN_DISK,
+                         step_lasts(d->options->scenario, e->time_us, kind));
     }
 }
 
 static void find_spans(struct diagram *d, const struct diagram_log *log)
 {
-    size_t kept = 0;
-    for (uint64_t i = 0; i < log->count && log->events[i].time_us <= d->to_us; i++) {
-        const struct diagram_event *e = &log->events[i];
-        switch (e->kind) {
-        case TRACE_BECAME_LEADER:
-            end_spans(d, e, 1u << SPAN_LEADER);
-            add_span(d, e, SPAN_LEADER, UNTIL_ENDED);
-            break;
-        case TRACE_END:
-        case TRACE_STEP_DOWN:
-        case TRACE_BECAME_FOLLOWER:
-        case TRACE_BECAME_CANDIDATE:
-            end_spans(d, e, 1u << SPAN_LEADER);
-            break;
-        case TRACE_START:
-            end_spans(d, e, 1u << SPAN_DOWN);
-            break;
-        case TRACE_FAULT:
-            note_fault(d, e);
-            break;
-        default:
-            break;
+    for (uint64_t i = 0; i < log->count && log->events[i].time_us <= d->view.to_us; i++) {
+        if (log->events[i].kind == TRACE_FAULT) {
+            add_fault_span(d, &log->events[i]);
         }
+        diagram_follow(&d->view, &log->events[i]);
     }
-    for (size_t i = 0; i < d->spans_count; i++) {
-        struct diagram_span s = d->spans[i];
-        if (s.to_us >= d->from_us) {
-            s.from_us = u64_max(s.from_us, d->from_us);
-            s.to_us = u64_min(s.to_us, d->to_us);
-            d->spans[kept++] = s;
-        }
-    }
-    d->spans_count = kept;
-}
-
-bool diagram_arrives(const struct diagram *d, const struct diagram_event *e)
-{
-    if (e->end_us == 0) {
-        return false;
-    }
-    for (size_t i = 0; i < d->spans_count; i++) {
-        const struct diagram_span *s = &d->spans[i];
-
-        /* A span that ends with the window ends for no other reason. */
-        if (s->kind == SPAN_DOWN && s->lane == e->to && e->end_us >= s->from_us &&
-            (e->end_us < s->to_us || (e->end_us == s->to_us && s->to_us == d->to_us))) {
-            return false;
-        }
-    }
-    return true;
+    diagram_clip(&d->view);
 }
 
 /* ---- All together ---- */
@@ -443,12 +328,12 @@ struct diagram *diagram_new(const struct diagram_log *log, const struct diagram_
     d->beyond = log->dropped;
     c.events = xmalloc(log->count * sizeof *c.events);
     for (uint64_t i = 0; i < log->count; i++) {
-        if (is_shown(options, &log->events[i])) {
+        if (options->all || diagram_shows(&log->events[i])) {
             c.events[c.count++] = &log->events[i];
         }
     }
     d->total = c.count;
-    d->events = xmalloc(options->max * sizeof(const struct diagram_event *));
+    d->view.events = xmalloc(options->max * sizeof(const struct diagram_event *));
     choose_window(d, &c);
     free(c.events);
     find_spans(d, log);
@@ -460,7 +345,6 @@ void diagram_free(struct diagram *d)
     if (d == NULL) {
         return;
     }
-    free(d->events);
-    free(d->spans);
+    diagram_view_release(&d->view);
     free(d);
 }

@@ -94,9 +94,9 @@ static void put_event(struct json *j, const struct diagram *d, const struct diag
     diagram_epoch(e, epoch);
     json_begin_object(j, NULL);
     json_u64(j, "at", e->time_us);
-    json_u64(j, "node", call ? 0 : diagram_lane(e));
+    json_u64(j, "node", call ? 0 : e->node);
     if (call) {
-        json_u64(j, "with", diagram_lane(e));
+        json_u64(j, "with", e->node);
     }
     if (e->end_us != 0) {
         json_u64(j, "end", e->end_us);
@@ -104,7 +104,7 @@ static void put_event(struct json *j, const struct diagram *d, const struct diag
     if (e->kind == DIAGRAM_MESSAGE) {
         json_u64(j, "to", e->to);
     }
-    if (e->kind == DIAGRAM_MESSAGE && e->end_us != 0 && !diagram_arrives(d, e)) {
+    if (e->kind == DIAGRAM_MESSAGE && e->end_us != 0 && !diagram_arrives(&d->view, e)) {
         json_bool(j, "missed", true);
     }
     if (e->epoch != 0) {
@@ -127,9 +127,9 @@ static void put_span(struct json *j, const struct diagram_span *s)
     if (s->kind == SPAN_LEADER) {
         diagram_epoch(s->cause, epoch);
     }
-    (void) snprintf(text, sizeof text, "node %u: %s%s", s->lane, words[s->kind], epoch);
+    (void) snprintf(text, sizeof text, "node %u: %s%s", s->cause->node, words[s->kind], epoch);
     json_begin_object(j, NULL);
-    json_u64(j, "node", s->lane);
+    json_u64(j, "node", s->cause->node);
     json_u64(j, "from", s->from_us);
     json_u64(j, "to", s->to_us);
     json_text(j, "kind", bytes_str(kinds[s->kind]));
@@ -152,20 +152,20 @@ void diagram_json(const struct diagram *d, struct json *j)
 {
     json_begin_object(j, "diagram");
     json_u64(j, "nodes", d->options->scenario->nodes);
-    json_u64(j, "from", d->from_us);
-    json_u64(j, "to", d->to_us);
+    json_u64(j, "from", d->view.from_us);
+    json_u64(j, "to", d->view.to_us);
     json_text(j, "why", bytes_str(d->why));
     json_bool(j, "all", d->options->all);
     json_u64(j, "total", d->total);
     json_u64(j, "unrecorded", d->beyond);
     json_begin_array(j, "events");
-    for (size_t i = 0; i < d->count; i++) {
-        put_event(j, d, d->events[i]);
+    for (size_t i = 0; i < d->view.count; i++) {
+        put_event(j, d, d->view.events[i]);
     }
     json_end_array(j);
     json_begin_array(j, "spans");
-    for (size_t i = 0; i < d->spans_count; i++) {
-        put_span(j, &d->spans[i]);
+    for (size_t i = 0; i < d->view.spans_count; i++) {
+        put_span(j, &d->view.spans[i]);
     }
     json_end_array(j);
     if (d->red) {

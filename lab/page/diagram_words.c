@@ -1,195 +1,95 @@
 /*
- * diagram_words.c - what a diagram says of an event, in a few words.
+ * diagram_words.c - what only the simulator can say about a diagram: the steps of its script, the
+ * numbers of its clients, and its verdict. See diagram.h.
  */
 #include <inttypes.h>
-#include <stdarg.h>
 #include <string.h>
 
 #include "lab/page/diagram.h"
 
-enum { STEP_TEXT_MAX = 256 };
+enum { STEP_TEXT_MAX = 256, COLUMN_MIN = 16, COLUMN_MAX = 30, WIDTH_WANTED = 132 };
 
-/* Text that grows up to a limit; what is beyond is cut. */
-struct words {
-    char *text;
-    size_t size;
-    size_t max;
-};
-
-static void say(struct words *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
-
-static void say(struct words *w, const char *format, ...)
+/* Appends a step as its file has it, without `at` and the time. A longer label is cut. */
+static void say_step(const struct scenario_step *step, char text[DIAGRAM_TEXT_MAX])
 {
-    va_list args;
-
-    va_start(args, format);
-    int n = vsnprintf(w->text + w->size, w->max - w->size, format, args);
-    va_end(args);
-    w->size = n < 0 || (size_t) n >= w->max - w->size ? w->max - 1 : w->size + (size_t) n;
-}
-
-static void say_range(struct words *w, uint64_t first, uint64_t last)
-{
-    if (last > first) {
-        say(w, " %" PRIu64 "..%" PRIu64, first, last);
-    } else if (first != 0) {
-        say(w, " %" PRIu64, first);
-    }
-}
-
-void diagram_epoch(const struct diagram_event *e, char text[32])
-{
-    struct words w = {text, 0, 32};
-    uint64_t local = epoch_local(e->epoch);
-    if (epoch_configuration(e->epoch) != 0) {
-        say(&w, "%u/", epoch_configuration(e->epoch));
-    }
-    if (e->engine == ENGINE_RAFT) {
-        say(&w, "%" PRIu64, local);
-    } else {
-        say(&w, "%" PRIu64 ".%u", ballot_round(local), ballot_node(local));
-    }
-}
-
-/* A step as its file has it, without `at` and the time. */
-static void say_one(const struct scenario_step *step, struct words *w)
-{
-    struct buf text;
+    struct buf printed;
     char line[STEP_TEXT_MAX];
-    buf_init(&text, sizeof line - 1);
-    scenario_print_step(step, &text);
-    (void) snprintf(line, sizeof line, "%.*s", (int) text.size,
-                    text.size > 0 ? (const char *) text.data : "");
-    buf_release(&text);
-    char *words = strncmp(line, "at ", 3) == 0 ? strchr(line + 3, ' ') : NULL;
-    say(w, "%s", words == NULL ? line : words + 1);
+    const size_t size = strlen(text);
+    buf_init(&printed, sizeof line - 1);
+    scenario_print_step(step, &printed);
+    (void) snprintf(line, sizeof line, "%.*s", (int) printed.size,
+                    printed.size > 0 ? (const char *) printed.data : "");
+    buf_release(&printed);
+    const char *words = strncmp(line, "at ", 3) == 0 ? strchr(line + 3, ' ') : NULL;
+    (void) snprintf(text + size, DIAGRAM_TEXT_MAX - size, "%s%.*s", size > 0 ? "; " : "",
+                    DIAGRAM_TEXT_MAX - 1, words == NULL ? line : words + 1);
 }
 
-/* The steps of the scenario at this time; else those that a condition can have made due and that
- * are noted so. False: there are none. */
-static bool say_step(const struct diagram *d, const struct diagram_event *e, struct words *w)
+/* Names the steps of the scenario at the event's time, or else one with a condition and the event's
+ * note. Returns false if there is none. */
+static bool say_steps(const struct scenario *s, const struct diagram_event *e,
+                      char text[DIAGRAM_TEXT_MAX])
 {
-    const struct scenario *s = d->options->scenario;
-    bool said = false;
+    text[0] = '\0';
     for (uint32_t i = 0; i < s->steps_count && s->steps[i].at_us <= e->time_us; i++) {
         if (s->steps[i].when.kind == WHEN_TIME && s->steps[i].at_us == e->time_us) {
-            say(w, "%s", said ? "; " : "");
-            say_one(&s->steps[i], w);
-            said = true;
+            say_step(&s->steps[i], text);
         }
     }
-    for (uint32_t i = 0; i < s->steps_count && !said && e->note != NULL; i++) {
+    for (uint32_t i = 0; i < s->steps_count && text[0] == '\0' && e->note != NULL; i++) {
         if (s->steps[i].when.kind != WHEN_TIME &&
             strcmp(scenario_step_note(s->steps[i].kind), e->note) == 0) {
-            say_one(&s->steps[i], w);
-            said = true;
+            say_step(&s->steps[i], text);
         }
     }
-    return said;
+    return text[0] != '\0';
 }
 
-static void say_fault(const struct diagram *d, const struct diagram_event *e, struct words *w)
+void diagram_label(const void *diagram, const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX])
 {
-    if (diagram_lane(e) != 0 || !say_step(d, e, w)) {
-        say(w, "%s", e->note == NULL ? "fault" : e->note);
+    enum { CLIENT_SHIFT = 40 }; /* Call numbers of the simulator have the client on top. */
+    const struct diagram *d = diagram;
+    if (e->kind == TRACE_FAULT && e->node == 0 && say_steps(d->options->scenario, e, text)) {
+        return;
+    }
+    diagram_words(e, text);
+    if (e->kind == TRACE_REQUEST || e->kind == TRACE_REPLY) {
+        const size_t size = strlen(text);
+        (void) snprintf(text + size, DIAGRAM_TEXT_MAX - size, " %" PRIu64 " of c%" PRIu64,
+                        e->ctx & ((UINT64_C(1) << CLIENT_SHIFT) - 1), e->ctx >> CLIENT_SHIFT);
     }
 }
 
-static void say_message(const struct diagram_event *e, struct words *w)
+int diagram_text(const struct diagram *d, FILE *out)
 {
-    say(w, "%s", message_name(e->message));
-    if (e->entries > 0) {
-        say_range(w, e->index, e->last);
-    } else if (e->last != 0) {
-        say(w, " %" PRIu64, e->last);
-    } else if (e->index != 0) {
-        say(w, " %" PRIu64, e->index);
+    const struct run_result *r = d->options->result;
+    const uint32_t nodes = d->options->scenario->nodes;
+    const uint64_t column = (WIDTH_WANTED - DIAGRAM_TIME_WIDTH) / nodes;
+    struct diagram_lane lanes[SCENARIO_NODES_MAX];
+    char verdict[sizeof r->property + sizeof r->text + 2];
+    struct buf text;
+    for (uint32_t i = 0; i < SCENARIO_NODES_MAX; i++) {
+        lanes[i] = (struct diagram_lane) {.node = i + 1};
     }
-    if (e->reject) {
-        say(w, " refused");
-    }
-}
-
-/* Call numbers of the simulator have the client on top. */
-static void say_call(struct words *w, const char *what, uint64_t ctx)
-{
-    enum { CLIENT_SHIFT = 40 };
-    say(w, "%s %" PRIu64 " of c%" PRIu64, what, ctx & ((UINT64_C(1) << CLIENT_SHIFT) - 1),
-        ctx >> CLIENT_SHIFT);
-}
-
-void diagram_label(const struct diagram *d, const struct diagram_event *e,
-                   char text[DIAGRAM_TEXT_MAX])
-{
-    struct words w = {text, 0, DIAGRAM_TEXT_MAX};
-    char epoch[32];
-    text[0] = '\0';
-    diagram_epoch(e, epoch);
-    switch (e->kind) {
-    case DIAGRAM_MESSAGE:
-        say_message(e, &w);
-        break;
-    case TRACE_BECAME_LEADER:
-        say(&w, "leader of %s", epoch);
-        break;
-    case TRACE_BECAME_FOLLOWER:
-        say(&w, "follower in %s", epoch);
-        break;
-    case TRACE_BECAME_CANDIDATE:
-        if (e->engine != ENGINE_RAFT) {
-            say(&w, "candidate"); /* it has no ballot of its own yet */
-        } else {
-            bool pre = e->note != NULL && strcmp(e->note, "pre-vote") == 0;
-            say(&w, "%scandidate for %s", pre ? "pre-" : "", epoch);
-        }
-        break;
-    case TRACE_VOTE:
-        say(&w, "votes for %u in %s", e->to, epoch);
-        break;
-    case TRACE_PROMISE:
-        say(&w, "promises %s", epoch);
-        break;
-    case TRACE_ACCEPT:
-        say(&w, "accepts %" PRIu64 " in %s", e->index, epoch);
-        break;
-    case TRACE_PROPOSE:
-        say(&w, "proposes %" PRIu64 " in %s", e->index, epoch);
-        break;
-    case TRACE_DURABLE:
-        say(&w, "durable");
-        say_range(&w, e->index, e->last);
-        break;
-    case TRACE_REQUEST:
-        say_call(&w, "call", e->ctx);
-        break;
-    case TRACE_REPLY:
-        say_call(&w, e->note == NULL ? "answer" : e->note, e->ctx);
-        break;
-    case TRACE_STEP_DOWN:
-        say(&w, "steps down%s%s", e->note == NULL ? "" : ": ", e->note == NULL ? "" : e->note);
-        break;
-    case TRACE_FAULT:
-        say_fault(d, e, &w);
-        break;
-    case TRACE_MARK:
-        say(&w, "%s", e->note == NULL ? "mark" : e->note);
-        break;
-    case TRACE_DROP:
-        say(&w, "drops %s%s%s", message_name(e->message), e->note == NULL ? "" : ": ",
-            e->note == NULL ? "" : e->note);
-        break;
-    case TRACE_END:
-        say(&w, "ends #%u at %" PRIu64, e->configuration, e->index);
-        break;
-    case TRACE_BEGIN:
-        say(&w, "begins #%u: %s", e->configuration, engine_name(engine_by_id(e->engine)));
-        break;
-    case TRACE_START:
-        say(&w, "starts at %" PRIu64, e->index);
-        break;
-    default:
-        say(&w, "%s", trace_kind_name(e->kind));
-        say_range(&w, e->index, e->last);
-        break;
-    }
+    (void) snprintf(verdict, sizeof verdict, "%s: %s", r->property, r->text);
+    const struct diagram_layout layout = {
+        .lanes = lanes,
+        .lanes_count = SCENARIO_NODES_MAX,
+        .lanes_drawn = nodes,
+        .column = (int) u64_min(u64_max(column, COLUMN_MIN), COLUMN_MAX),
+        .label = diagram_label,
+        .ctx = d,
+        .verdict = d->red ? verdict : NULL,
+        .verdict_us = r->at_us,
+    };
+    buf_init(&text, SIZE_MAX / 2);
+    diagram_print(&d->view, &layout, &text);
+    (void) fprintf(out,
+                   "%s: %zu of %zu events, %.6f s to %.6f s (%s)\n"
+                   "# leads, | up, blank down; >2 sent to 2, <1 arrives from 1, ! fault, * leader, "
+                   "<- -> call and answer\n%.*s",
+                   d->options->name, d->view.count, d->total, (double) d->view.from_us / 1e6,
+                   (double) d->view.to_us / 1e6, d->why, (int) text.size, (const char *) text.data);
+    buf_release(&text);
+    return fflush(out) == 0 && ferror(out) == 0 ? OK : ERR_IO;
 }

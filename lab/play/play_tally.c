@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "kv/cli/trace/beats.h"
+
 static bool is_heartbeat(uint8_t type)
 {
     return type == MSG_RAFT_HEARTBEAT || type == MSG_PAXOS_HEARTBEAT;
@@ -17,8 +19,7 @@ static bool is_echo(uint8_t type)
 
 bool play_is_beat(uint8_t type)
 {
-    return is_heartbeat(type) || is_echo(type) || type == MSG_RAFT_ALIVE ||
-           type == MSG_REPLICA_GOSSIP;
+    return message_is_beat(type);
 }
 
 /* Heartbeats and their answers are idle, but for the first that carry a new round of reads. */

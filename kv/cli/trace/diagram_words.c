@@ -1,0 +1,142 @@
+/*
+ * diagram_words.c - what a diagram says of an event, in a few words.
+ */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "consensus/consensus.h"
+#include "kv/cli/trace/diagram_view.h"
+
+/* Text that grows up to a limit; what is beyond is cut. */
+struct words {
+    char *text;
+    size_t size;
+    size_t max;
+};
+
+static void say(struct words *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+static void say(struct words *w, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    int n = vsnprintf(w->text + w->size, w->max - w->size, format, args);
+    va_end(args);
+    w->size = n < 0 || (size_t) n >= w->max - w->size ? w->max - 1 : w->size + (size_t) n;
+}
+
+static void say_range(struct words *w, uint64_t first, uint64_t last)
+{
+    if (last > first) {
+        say(w, " %" PRIu64 "..%" PRIu64, first, last);
+    } else if (first != 0) {
+        say(w, " %" PRIu64, first);
+    }
+}
+
+void diagram_epoch(const struct diagram_event *e, char text[32])
+{
+    struct words w = {text, 0, 32};
+    uint64_t local = epoch_local(e->epoch);
+    if (epoch_configuration(e->epoch) != 0) {
+        say(&w, "%u/", epoch_configuration(e->epoch));
+    }
+    if (e->engine == ENGINE_RAFT) {
+        say(&w, "%" PRIu64, local);
+    } else {
+        say(&w, "%" PRIu64 ".%u", ballot_round(local), ballot_node(local));
+    }
+}
+
+static void say_message(const struct diagram_event *e, struct words *w)
+{
+    say(w, "%s", message_name(e->message));
+    if (e->entries > 0) {
+        say_range(w, e->index, e->last);
+    } else if (e->last != 0) {
+        say(w, " %" PRIu64, e->last);
+    } else if (e->index != 0) {
+        say(w, " %" PRIu64, e->index);
+    }
+    if (e->reject) {
+        say(w, " refused");
+    }
+}
+
+void diagram_words(const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX])
+{
+    struct words w = {text, 0, DIAGRAM_TEXT_MAX};
+    char epoch[32];
+    text[0] = '\0';
+    diagram_epoch(e, epoch);
+    switch (e->kind) {
+    case DIAGRAM_MESSAGE:
+        say_message(e, &w);
+        break;
+    case TRACE_BECAME_LEADER:
+        say(&w, "leader of %s", epoch);
+        break;
+    case TRACE_BECAME_FOLLOWER:
+        say(&w, "follower in %s", epoch);
+        break;
+    case TRACE_BECAME_CANDIDATE:
+        if (e->engine != ENGINE_RAFT) {
+            say(&w, "candidate"); /* it has no ballot of its own yet */
+        } else {
+            bool pre = e->note != NULL && strcmp(e->note, "pre-vote") == 0;
+            say(&w, "%scandidate for %s", pre ? "pre-" : "", epoch);
+        }
+        break;
+    case TRACE_VOTE:
+        say(&w, "votes for %u in %s", e->to, epoch);
+        break;
+    case TRACE_PROMISE:
+        say(&w, "promises %s", epoch);
+        break;
+    case TRACE_ACCEPT:
+        say(&w, "accepts %" PRIu64 " in %s", e->index, epoch);
+        break;
+    case TRACE_PROPOSE:
+        say(&w, "proposes %" PRIu64 " in %s", e->index, epoch);
+        break;
+    case TRACE_DURABLE:
+        say(&w, "durable");
+        say_range(&w, e->index, e->last);
+        break;
+    case TRACE_REQUEST:
+        say(&w, "call");
+        break;
+    case TRACE_REPLY:
+        say(&w, "%s", e->note == NULL ? "answer" : e->note);
+        break;
+    case TRACE_STEP_DOWN:
+        say(&w, "steps down%s%s", e->note == NULL ? "" : ": ", e->note == NULL ? "" : e->note);
+        break;
+    case TRACE_FAULT:
+        say(&w, "%s", e->note == NULL ? "fault" : e->note);
+        break;
+    case TRACE_MARK:
+        say(&w, "%s", e->note == NULL ? "mark" : e->note);
+        break;
+    case TRACE_DROP:
+        say(&w, "drops %s%s%s", message_name(e->message), e->note == NULL ? "" : ": ",
+            e->note == NULL ? "" : e->note);
+        break;
+    case TRACE_END:
+        say(&w, "ends #%u at %" PRIu64, e->configuration, e->index);
+        break;
+    case TRACE_BEGIN:
+        say(&w, "begins #%u: %s", e->configuration, engine_name(engine_by_id(e->engine)));
+        break;
+    case TRACE_START:
+        say(&w, "starts at %" PRIu64, e->index);
+        break;
+    default:
+        say(&w, "%s", trace_kind_name(e->kind));
+        say_range(&w, e->index, e->last);
+        break;
+    }
+}
