@@ -15,7 +15,7 @@ WASM_FLAGS := --target=wasm32-wasi -std=c11 -D_GNU_SOURCE -I. -Oz
 WASM_LINK := --target=wasm32-wasi -mexec-model=reactor -Wl,--strip-all,--stack-first,-z,stack-size=262144
 WASM_SRC := $(filter-out base/diag_stderr.c base/durable.c,$(SRC_base)) $(SRC_consensus) $(OWN_SRC) \
             $(addprefix lab/support/,entries.c own_engine.c test_cluster.c test_cluster_check.c test_engine.c) \
-            $(addprefix lab/play/play,.c _client.c _command.c _frame.c _mutant.c _script.c \
+            $(addprefix lab/play/play,.c _client.c _command.c _cost.c _frame.c _mutant.c _script.c \
                                       _tally.c _timer.c _wasm.c _words.c)
 WASM_OBJ := $(WASM_SRC:%.c=$(WASM)/obj/%.o)
 LESSON_MUTANTS := $(sort $(shell sed -n 's/^  *break  *//p' /dev/null $(LESSONS)))
@@ -24,7 +24,7 @@ WASM_MUTANTS := $(sort $(LESSON_MUTANTS) raft_vote_before_write)
 # The engines in a page for the browser.
 playground:
 	@scripts/install-deps --only bash,patch $(WASM_PACKAGES)
-	@$(SUBMAKE) $(BIN)/synod-sim wasm
+	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim wasm
 	@$(BIN)/synod-sim play --modules $(WASM)/modules.js --output build/playground.html
 
 wasm: $(WASM)/modules.js

@@ -78,6 +78,7 @@ static struct play_event *record(struct play *p, const struct trace_event *event
 static void on_trace(void *play, const struct trace_event *event)
 {
     struct play *p = play;
+    play_cost_trace(p, event);
     if (event->kind == TRACE_RECEIVE || event->kind == TRACE_STOP ||
         event->kind == TRACE_READ_ASKED) {
         return; /* the session tells these itself */
@@ -193,6 +194,7 @@ static bool on_sent(void *play, struct test_packet *packet)
     packet->lost = play_ruled(p, packet, true);
     bool full = link_is_full(p, packet);
     if (!packet->idle) {
+        play_cost_sent(p, packet);
         play_say_packet(p, packet, full ? TRACE_DROP : TRACE_SEND,
                         full ? "the link is full" : NULL);
     }
@@ -223,6 +225,7 @@ static bool on_arrival(void *play, const struct test_packet *packet, bool lost)
     if (lost) {
         return false;
     }
+    play_cost_arrived(p, packet);
     if (m->type >= MSG_REPLICA_FORWARD) {
         play_forwarded(p, m);
         return false;

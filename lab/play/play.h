@@ -96,6 +96,7 @@
  *    "calls": [{"id": 2, "op": "put", "node": 1, "key": "x", "value": "7",     or get, switch
  *      "state": "waiting",             ok; unknown (it may still take effect); refused (it cannot)
  *      "index": 0,                     the slot of a put, the read point of a get
+ *      "messages": 2, "round_trips": 0,                  its own, so far: see play_cost.h
  *      "begun": 410000, "ended": null, "why": ""}],        a get that found nothing: "value": null
  *    "events": [{"time": 410000, "node": 1, "engine": "raft", "kind": "append", "epoch": "2",
  *      "index": 2, "last": 2, "from": 0, "to": 0, "message": "", "note": "",

@@ -278,6 +278,7 @@ void play_forwarded(struct play *p, const struct message *m)
 
 static void try_call(struct play *p, struct play_call *call)
 {
+    play_cost_try(p, call->node, id_of(p, call));
     if (call->op == PLAY_GET) {
         if (call->read == 0) {
             ERR_IGNORE(test_cluster_read(p->cluster, call->node, &call->read)); /* tried again */
@@ -415,6 +416,7 @@ int play_call(struct play *p, uint32_t node, const struct play_command *c, struc
                                .crc = value->crc,
                                .configuration = p->nodes[node].status.configuration};
     value_unref(value);
+    play_cost_begin(p, p->calls_count);
     memcpy(call->value, c->value, sizeof call->value);
     describe(p, call, what);
     play_say(p, (struct trace_event){.kind = TRACE_REQUEST, .node = node}, p->calls_count,

@@ -253,6 +253,8 @@ static void call(struct json *j, const struct play *p, uint32_t id)
     json_u64(j, "begun", c->begun_us);
     time_or_null(j, "ended", c->state == PLAY_WAITING ? UINT64_MAX : c->ended_us);
     text(j, "why", c->why);
+    json_u64(j, "messages", play_cost_of(p, id)->messages);
+    json_u64(j, "round_trips", play_cost_of(p, id)->round_trips);
     json_end_object(j);
 }
 

@@ -5,6 +5,7 @@
  *     play_script.c   reads a line
  *     play_command.c  does what it says
  *     play_client.c   calls, the keys of each node, and the harm that clients see
+ *     play_cost.c     the messages and round trips of each call
  *     play_frame.c    the frame
  */
 #ifndef SYNOD_LAB_PLAY_PLAY_INTERNAL_H
@@ -12,6 +13,7 @@
 
 #include "base/assert.h"
 #include "lab/play/play.h"
+#include "lab/play/play_cost.h"
 #include "lab/play/play_tally.h"
 #include "lab/play/play_timer.h"
 #include "lab/play/play_words.h"
@@ -168,6 +170,7 @@ struct play {
 
     uint32_t packets; /* ids given */
     struct play_tally tally;
+    struct play_costs costs;
     uint64_t leaderless_us;
 
     enum play_harm harm;

@@ -77,6 +77,8 @@ struct test_packet {
     bool lost;   /* it is dropped when it arrives */
     bool idle;   /* for the hooks */
     uint32_t id; /* likewise */
+
+    uint64_t tag; /* The hooks may keep anything here. */
 };
 
 /* For a caller that plays the rest of a node. All are set, or none. No engine is in a call then. */

@@ -274,6 +274,47 @@ TEST(test_play_counts_tell_the_engines_apart)
     assert_int_equal(json_is_null(at("counts.leaderless")), !has_leader());
 }
 
+static void assert_cost(int call, uint64_t messages, uint64_t round_trips)
+{
+    const json_t *c = json_array_get(at("calls"), (size_t) call);
+    assert_string_equal(json_string_value(json_object_get(c, "state")), "ok");
+    assert_int_equal(json_integer_value(json_object_get(c, "messages")), messages);
+    assert_int_equal(json_integer_value(json_object_get(c, "round_trips")), round_trips);
+}
+
+TEST(test_play_call_counts_only_its_own_messages)
+{
+    const uint64_t messages = has_leader() ? 6 : 10;
+    const uint64_t trips = has_leader() ? 1 : 2;
+    begin_led();
+    play("put 1 a\nrun 200ms\nput 2 b\nrun 200ms\nget 1\nrun 200ms");
+    play("put 1 c\nrun 5ms\nput 1 d\nrun 200ms");
+    play("crash 1\ntimers on\nrun 2s");
+    assert_cost(0, messages, trips);
+    assert_cost(1, messages + (has_leader() ? 1 : 0), trips); /* A follower forwards it. */
+    assert_cost(2, 4, 1);
+    assert_cost(3, messages, trips);
+    assert_cost(4, messages, trips);
+}
+
+TEST(test_play_call_that_waits_for_an_election_does_not_count_it)
+{
+    begin();
+    play("timers off\nrun 60ms\nput 1 a\n%srun 500ms", has_leader() ? "timeout 1\n" : "");
+    assert_cost(0, has_leader() ? 6 : 10, has_leader() ? 1 : 2);
+}
+
+TEST(test_play_costs_of_a_duel_add_up_and_the_loser_pays_for_its_retry)
+{
+    begin_led();
+    const uint64_t before = number("counts.messages");
+    play("timers on\nput 1 a\nput 3 b\nrun 1s");
+    const uint64_t first = number("calls.0.messages");
+    const uint64_t second = number("calls.1.messages");
+    assert_int_equal(first + second, number("counts.messages") - before);
+    assert_int_equal(first > second, number("calls.0.ended") > number("calls.1.ended"));
+}
+
 /* Harm. No engine here does any, so the test takes away what disks have promised. */
 
 static void wipe(uint32_t node)

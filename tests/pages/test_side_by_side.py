@@ -58,6 +58,22 @@ def test_three_engines_fit_with_pictures_counts_and_logs():
             assert_fits(page, f".toolbar, {CLUSTERS}", height)
 
 
+def test_each_put_shows_its_own_cost_where_it_can_be_seen():
+    with view(three_engines(3), LAPTOP) as page:
+        newest = ".calls li:first-child .cost"
+        page.wait(f"document.querySelectorAll('{newest}').length === 3")
+        page.resize(LAPTOP, WINDOW_HEIGHT)
+        page.settle()
+        costs = page.js(
+            """return [...document.querySelectorAll(arguments[0])].map(cost => {
+                const [own, list] = [cost, cost.closest('.calls')].map(e => e.getBoundingClientRect());
+                return own.bottom <= list.bottom && own.right <= list.right ? cost.textContent : 'cut off';
+            });""",
+            newest,
+        )
+        assert costs == ["10 messages, 2 round trips", "6 messages, 1 round trip", "6 messages, 1 round trip"]
+
+
 def test_events_rules_and_help_take_the_place_of_the_logs():
     with view(three_engines(5), LAPTOP) as page:
         page.click(".panes button", "Events")

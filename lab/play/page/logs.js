@@ -167,18 +167,25 @@ function drawCalls(list, frame) {
         const what = call.op !== 'get' && call.key && call.value ? `${call.key}=${call.value}`
             : call.key || call.value;
         el(item, 'code', {}, `${call.op} ${what ?? ''}`);
-        item.append(` at node ${call.node} → `);
+        el(item, 'span.where', {}, ` at node ${call.node}`);
+        item.append(' → ');
         el(item, 'b', {}, callWords(call));
+        if (call.messages) {
+            item.classList.add('costed');
+            item.append(', ');
+            el(item, 'span.cost', {title: 'What this call has cost, without any election.'},
+                `${counted(call.messages, 'message')}, ${counted(call.round_trips, 'round trip')}`);
+        }
     }));
 }
 
 function drawCounts(list, {counts}) {
     const number = count => count?.toLocaleString('en') ?? '–';
     const rows = [
-        ['messages', number(counts.messages), 'messages',
-            `Messages between nodes. ${counted(counts.idle ?? 0, 'heartbeat')} and the like are ` +
-            'not counted.'],
-        ['round_trips', number(counts.round_trips), 'round trips',
+        ['messages', number(counts.messages), 'messages in all',
+            'Messages between nodes since the start, with those of elections. ' +
+            `${counted(counts.idle ?? 0, 'heartbeat')} and the like are not counted.`],
+        ['round_trips', number(counts.round_trips), 'round trips in all',
             'A request and its answers. One that goes to several nodes at once counts once.'],
         ['writes', number(counts.writes), 'durable writes', 'The total across all disks.'],
         ['leaderless', counts.leaderless === null ? '–'
