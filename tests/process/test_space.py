@@ -123,6 +123,7 @@ def test_disks_that_others_fill_to_the_last_byte_recover():
         keys = {f"mine{n}" for n in range(20)}
         for key in keys:
             c.put(key, "1")
+        c.wait_equal()  # A follower that still needs a snapshot would get no room for it, and stall the writes.
         for disk in disks:
             disk.fill(8 * MIB)
         wait_for(lambda: alarms(c) == {1: "disk", 2: "disk", 3: "disk"}, "three alarms")
