@@ -143,6 +143,7 @@ help:
 	@echo 'make asan-quick         run the part of those that CI runs: unit tests, the fuzz corpus and some real nodes'
 	@echo 'make tsan-test          run the multithreaded tests under ThreadSanitizer'
 	@echo 'make mutants            break one rule at a time, and check that the simulator finds it'
+	@echo 'make plain-mutants      check that plain fault scripts find the textbook bugs'
 	@echo 'make fuzz               run each fuzz target, or TARGETS="json pb", for SECONDS=20 of CPU time'
 	@echo 'make memory-mix         load and disturb three nodes with 128 MiB for some minutes; FRESH_SEED=N repeats a run'
 	@echo 'make portability        compile everything with newer compilers, for musl and for arm64'

@@ -84,8 +84,8 @@ test-new-libraries: test-deps
 
 # What CI has no time for. A pass with other settings, or in a dry run, does not count for a later run.
 # The parts that search come first: they are the likeliest to call for a fix, which restarts all parts.
-RELEASE_PARTS := fresh-seeds fresh-search memory-mix fuzz mutants check-doc-figures tsan-test test-release \
-                 test-new-libraries portability
+RELEASE_PARTS := fresh-seeds fresh-search memory-mix fuzz mutants plain-mutants check-doc-figures tsan-test \
+                 test-release test-new-libraries portability
 release-check: export ALLOWED_SKIPS := tests/allowed-skips
 release-check: export SETTINGS = $(filter-out -j% --jobserver% -- PART=%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
 release-check:
@@ -106,6 +106,11 @@ fresh-search:
 	for engine in paxos multipaxos raft; do \
 	  $(BIN)/synod-sim explore --random --engine $$engine --seconds 60 --seed $(FRESH_SEED) || exit; \
 	done
+
+# Plain fault scripts with the default clients must find the textbook bugs.
+.PHONY: plain-mutants
+plain-mutants: test-deps
+	@scripts/plain-mutants
 
 .PHONY: memory-mix
 memory-mix:

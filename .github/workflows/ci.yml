@@ -19,7 +19,7 @@ jobs:
         # A commit gets .ci/run. Once a week, each part of `make release-check` gets a job.
         part: >-
           ${{ fromJSON(github.event_name == 'schedule' && '["fresh-seeds", "fresh-search", "memory-mix", "fuzz", "mutants",
-          "check-doc-figures", "tsan-test", "test-release", "test-new-libraries", "portability"]' || '["ci"]') }}
+          "plain-mutants", "check-doc-figures", "tsan-test", "test-release", "test-new-libraries", "portability"]' || '["ci"]') }}
     # The packages and instruction counts are those of Debian 12. The tests create namespaces, mounts and loop
     # devices, and need an init process that reaps orphans.
     container:
