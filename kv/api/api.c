@@ -23,7 +23,7 @@ static const struct api_method *const services[] = {
     api_kv_methods,     api_maintenance_methods,   api_cluster_methods,
     api_health_methods, api_configuration_methods, api_watch_methods,
     api_lease_methods,  api_lock_methods,          api_auth_methods,
-    api_live_methods,   api_archive_methods,
+    api_live_methods,   api_archive_methods,       api_trace_methods,
 };
 
 static void tallies_new(struct api *a)

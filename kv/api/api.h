@@ -87,6 +87,16 @@ struct api_process {
     const char *option;
 };
 
+enum { API_RECORDING_SIZE = 4096 };
+
+/* The newest trace events of a node. Event n is at ring[n % API_RECORDING_SIZE]. */
+struct api_recording {
+    struct trace_event *ring;
+    uint64_t count;    /* The events so far, including those that were overwritten. */
+    uint64_t id;       /* It is never 0, and differs between recordings. */
+    uint64_t clock_us; /* The present, by the clock of the events. */
+};
+
 struct api_options {
     uint64_t seed; /* of the ids of changes; another at each node and in each life */
     bool tls;      /* clients reach the members by https */
@@ -120,6 +130,8 @@ struct api_options {
     /* Makes the node reread its local cluster's faults, and returns them. The function and its
      * result may be NULL. */
     const struct fault_list *(*faults)(void *ctx);
+    /* Records trace events for at least keep_us from now. It may be NULL if `process` is. */
+    const struct api_recording *(*record)(void *ctx, uint64_t keep_us);
     uint64_t (*wall_us)(void); /* since 1970: the nodes compare the age of a token by it */
     void *ctx;
     /* Starts `synod cluster`, and does not wait. NULL unless the cluster is a local one.

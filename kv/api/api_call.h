@@ -292,6 +292,10 @@ extern const struct api_method api_health_methods[];
 extern const struct api_method api_configuration_methods[];
 extern const struct api_method api_live_methods[];
 extern const struct api_method api_archive_methods[];
+extern const struct api_method api_trace_methods[];
+
+/* Whether this is a local cluster, and the caller's connection may start, break or trace nodes. */
+bool api_may_control_cluster(const struct api_call *call);
 
 /* These build the answers to Status and to a local Configuration.Get in the arena. The caller fills
  * in who answers. */

@@ -20,7 +20,7 @@
     X(archive_check) X(migrate) X(inspect) X(check) X(dump_log) X(dump_state) X(dump_leveldb) \
     X(repair_plan) X(repair_apply) \
     X(cluster_partition) X(cluster_isolate) X(cluster_cut) X(cluster_slow) X(cluster_pause) \
-    X(cluster_heal) \
+    X(cluster_heal) X(cluster_trace) \
     X(member_list) X(member_add) X(member_remove) X(member_replace) X(member_promote) \
     X(member_update) X(member_lead) X(members) \
     X(user_add) X(user_passwd) X(user_delete) X(user_get) X(user_list) X(user_grant_role) \

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/diag.h"
 #include "base/mem.h"
+#include "consensus/engine.h"
 #include "base/version.h"
 #include "kv/admission/budget.h"
 #include "kv/replica/replica_damage.h"
@@ -368,6 +369,14 @@ void replica_free(struct replica *r)
     flow_release(&r->ctx.unstored);
     state_free(r->ctx.state);
     free(r);
+}
+
+void replica_set_trace(struct replica *r, struct trace_sink sink)
+{
+    r->ctx.options.consensus.trace = sink;
+    if (r->ctx.consensus != NULL) {
+        consensus_set_trace(r->ctx.consensus, sink);
+    }
 }
 
 void replica_reload(struct replica *r, const struct replica_options *options)

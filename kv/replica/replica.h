@@ -131,6 +131,9 @@ void replica_free(struct replica *r);
 void replica_reload(struct replica *r, const struct replica_options *options);
 const struct replica_options *replica_current_options(const struct replica *r);
 
+/* Replaces the sink of trace events, at any time. */
+void replica_set_trace(struct replica *r, struct trace_sink sink);
+
 /* Time; first in every turn. */
 void replica_tick(struct replica *r, uint64_t now_us);
 uint64_t replica_deadline(const struct replica *r);

@@ -235,9 +235,7 @@ static void turn(uv_prepare_t *prepare)
     if (resident_bytes != 0) {
         replica_memory_measured(s->context.replica, resident_bytes);
     }
-    if (s->trace != NULL) {
-        trace_json_flush(s->trace);
-    }
+    trace_tap_turn(&s->trace, now);
     if (h->stopping && may_close(s, now)) {
         client_port_dismiss(&s->clients);
         close_all(s);
@@ -355,6 +353,11 @@ static const struct fault_list *faults(void *ctx)
     return filter == NULL ? NULL : fault_filter_refresh(filter);
 }
 
+static const struct api_recording *record(void *ctx, uint64_t keep_us)
+{
+    return trace_tap_record(&((struct server *) ctx)->trace, keep_us);
+}
+
 static struct api_options complete_api_options(struct server *s)
 {
     struct api_options api = s->options->api;
@@ -365,6 +368,7 @@ static struct api_options complete_api_options(struct server *s)
     api.hash = hash_password;
     api.client_urls = client_urls;
     api.faults = faults;
+    api.record = record;
     api.wall_us = server_wall_us;
     api.ctx = s;
     return api;
@@ -430,7 +434,7 @@ static void release(struct server *s)
         ERR_IGNORE(
             logstore_condemn(s->dir.data.log, s->links.stale_seen, s->links.stale_configuration));
     }
-    trace_json_free(s->trace);
+    trace_tap_release(&s->trace);
     node_snapshot_abandon(&s->dir.data);
     datadir_release(&s->dir);
     peer_links_release(&s->links);

@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "kv/server/client_port.h"
 #include "kv/server/status_log.h"
-#include "kv/server/trace_json.h"
+#include "kv/server/trace/trace_tap.h"
 
 struct uv_timer_s;
 struct server_loop; /* server.c: libuv handles */
@@ -54,7 +54,7 @@ struct server {
     struct datadir dir; /* its machine and recovery are handed to the replica */
     struct server_context context;
     struct api *api;
-    struct trace_json *trace;
+    struct trace_tap trace;
     struct scrubber scrubber;
     struct disk_workers disk;
     struct peer_links links;

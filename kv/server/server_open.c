@@ -30,14 +30,11 @@ struct replica_options server_replica_options(struct server *s)
 static int make_replica(struct server *s, struct error *error)
 {
     struct replica_options options = server_replica_options(s);
-    int err;
-    if (s->options->trace_path != NULL) {
-        err = trace_json_new(s->options->trace_path, &s->trace, error);
-        if (err != OK) {
-            return err;
-        }
-        options.consensus.trace = trace_json_sink(s->trace);
+    int err = trace_tap_open(&s->trace, &s->context, error);
+    if (err != OK) {
+        return err;
     }
+    options.consensus.trace = trace_tap_sink(&s->trace);
     /* Random choices differ between nodes and between lives of a node. */
     options.consensus.seed =
         uv_hrtime() ^ ((uint64_t) s->dir.data.id << 32) ^ (s->dir.data.incarnation << 40);

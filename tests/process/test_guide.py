@@ -5,7 +5,7 @@ import pytest
 
 from console import blocks, machine, runner
 
-START, BREAK, REPLACE = blocks("docs/guide/local-cluster.md")
+START, BREAK, WATCH, REPLACE = blocks("docs/guide/local-cluster.md")
 SHELL = ("unshare", "--map-root-user", "--net", "sh", "-c", "ip link set lo up && exec bash")
 
 
@@ -32,6 +32,10 @@ def test_the_pages_that_use_a_local_cluster(run):
     ):
         run("".join(blocks(page)))
     run(BREAK)
+
+
+def test_the_protocol_is_watched(run):
+    run(WATCH)
 
 
 def test_a_local_node_is_replaced(run):

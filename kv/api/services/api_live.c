@@ -83,6 +83,11 @@ static const char *no_processes(const struct api_call *call)
     return call->connection->loopback ? NULL : "only a client on loopback may start and stop nodes";
 }
 
+bool api_may_control_cluster(const struct api_call *call)
+{
+    return no_processes(call) == NULL;
+}
+
 static Api__Usage *usage_of(struct api *a)
 {
     const struct api_usage *from = api_options(a)->usage(api_options(a)->ctx);

@@ -41,10 +41,10 @@ static size_t make_lines(const struct diagram_view *v, struct line *lines)
     size_t n = 0;
     for (size_t i = 0; i < v->count; i++) {
         const struct diagram_event *e = v->events[i];
-        lines[n] = (struct line){e->time_us, e, n, false};
+        lines[n] = (struct line) {e->time_us, e, n, false};
         n++;
         if (e->kind == DIAGRAM_MESSAGE && diagram_arrives(v, e) && e->end_us <= v->to_us) {
-            lines[n] = (struct line){e->end_us, e, n, true};
+            lines[n] = (struct line) {e->end_us, e, n, true};
             n++;
         }
     }
@@ -82,6 +82,8 @@ static void line_text(const struct diagram_view *v, const struct diagram_layout 
     layout->label(layout->ctx, e, label);
     if (e->kind == DIAGRAM_MESSAGE && l->arrival) {
         (void) snprintf(text, size, "<%u %s", e->node, label);
+    } else if (e->kind == TRACE_RECEIVE) {
+        (void) snprintf(text, size, "<%u %s", e->to, label);
     } else if (e->kind == DIAGRAM_MESSAGE) {
         (void) snprintf(text, size, ">%u %s%s", e->to, label,
                         e->end_us == 0           ? " (lost)"
@@ -114,7 +116,7 @@ static void print_line(const struct diagram_view *v, const struct diagram_layout
     const int column = layout->column;
     char text[DIAGRAM_TEXT_MAX + 32];
     line_text(v, layout, l, text, sizeof text);
-    print_time(l->time_us, out);
+    print_time(l->time_us - layout->origin_us, out);
     if (node == 0) {
         PRINT(out, "---- %s\n", text);
         return;
@@ -169,7 +171,7 @@ void diagram_print(const struct diagram_view *v, const struct diagram_layout *la
         print_line(v, layout, &lines[i], out);
     }
     if (layout->verdict != NULL) {
-        print_time(layout->verdict_us, out);
+        print_time(layout->verdict_us - layout->origin_us, out);
         PRINT(out, "==== %s\n", layout->verdict);
     }
     for (; i < count; i++) {

@@ -26,6 +26,7 @@ bool diagram_shows(const struct diagram_event *e)
     case TRACE_APPLY:
     case TRACE_CHOSEN: /* COMMIT follows, the messages say the rest */
     case TRACE_PROPOSE:
+    case TRACE_READ_ASKED:
     case TRACE_READ_READY:
     case TRACE_MARK:
     case TRACE_DROP:

@@ -32,7 +32,7 @@ struct diagram_event {
     uint64_t ctx;
     const char *note;
     uint32_t node; /* MESSAGE: sender; 0: the event concerns no single node */
-    uint32_t to;   /* MESSAGE: receiver */
+    uint32_t to;   /* MESSAGE: receiver; RECEIVE, whose message was not recorded: sender */
     uint32_t entries;
     uint32_t configuration; /* of the node; not of a MESSAGE */
     uint8_t engine;
@@ -100,6 +100,7 @@ struct diagram_layout {
     const struct diagram_lane *lanes; /* Every node that has an event needs one. */
     uint32_t lanes_count;
     uint32_t lanes_drawn; /* The lanes after this many appear only in the lines of their events. */
+    uint64_t origin_us;   /* The printed times count from here. */
     int column;           /* The width of a lane. */
     /* Describes an event, usually by diagram_words. */
     void (*label)(const void *ctx, const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX]);

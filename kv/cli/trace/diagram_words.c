@@ -74,6 +74,7 @@ void diagram_words(const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX])
     diagram_epoch(e, epoch);
     switch (e->kind) {
     case DIAGRAM_MESSAGE:
+    case TRACE_RECEIVE:
         say_message(e, &w);
         break;
     case TRACE_BECAME_LEADER:
