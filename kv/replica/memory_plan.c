@@ -104,6 +104,7 @@ static struct memory_plan scaled(const struct memory_request *r, struct scales s
         const uint64_t unit = i == MEMORY_LOG_ENTRIES ? 1000 : 64 * KIB;
         p.sizes[i] = range->set ? range->given : u64_max(min, size - size % unit);
     }
+    p.sizes[MEMORY_LOG_ENTRIES] = u64_max(p.sizes[MEMORY_LOG_ENTRIES], r->entries_needed);
     /* Readers can go on with less than one request, so their pools shrink further. */
     const bool set = r->sizes[MEMORY_CLIENTS].set;
     const uint64_t cut = READERS_CUT * (SCALE_MAX - scales.following) / SCALE_MAX;
@@ -154,6 +155,17 @@ static uint64_t fixed_scale(const struct memory_request *request)
     return scales.fixed;
 }
 
+/* Returns how many entries the log can keep in `room`, if the other sizes are at these scales. */
+static uint64_t entries_max(const struct memory_request *r, struct scales scales, uint64_t room)
+{
+    if (is_free(r, MEMORY_LOG_ENTRIES)) {
+        return UINT64_MAX;
+    }
+    const struct memory_plan p = scaled(r, scales);
+    const uint64_t spare = room - u64_min(room, p.total);
+    return p.sizes[MEMORY_LOG_ENTRIES] + spare / (ROWS_PER_ENTRY * r->log.row_bytes);
+}
+
 uint64_t memory_plan_state_max(uint64_t limit)
 {
     const uint64_t changes = u64_min(limit, GIB) / 10;
@@ -168,16 +180,20 @@ uint64_t memory_plan_state_and_changes_max(uint64_t limit)
 struct memory_plan memory_plan_make(const struct memory_request *request, uint64_t state_bytes)
 {
     const uint64_t room = request->limit - u64_min(request->limit, state_bytes);
-    struct scales scales = {.fixed = fixed_scale(request)};
+    struct memory_request r = *request;
+    r.entries_needed = 0;
+    struct scales scales = {.fixed = fixed_scale(&r)};
     /* A size that not even an empty node could afford stands for "no limit". Shrinking the others
      * for its sake would only slow the node down. */
-    const bool affordable = scaled(request, scales).total <= request->limit;
-    const struct memory_request counted = affordable ? *request : with_defaults(*request);
+    const bool affordable = scaled(&r, scales).total <= r.limit;
+    struct memory_request counted = affordable ? r : with_defaults(r);
+    r.entries_needed = u64_min(request->entries_needed, entries_max(&counted, scales, room));
+    counted.entries_needed = r.entries_needed;
     grow(&counted, &scales, &scales.following, room);
     const uint64_t slack = room - u64_min(room, scaled(&counted, scales).total);
-    struct memory_plan plan = scaled(request, scales);
+    struct memory_plan plan = scaled(&r, scales);
     plan.unstored += slack / SLACK_SHARE;
     plan.backlog += slack / SLACK_SHARE;
-    plan.total = state_bytes + sum(request, &plan);
+    plan.total = state_bytes + sum(&r, &plan);
     return plan;
 }

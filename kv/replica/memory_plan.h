@@ -40,6 +40,7 @@ struct memory_request {
     uint64_t limit;         /* 0: nothing is planned */
     uint64_t request_bytes; /* limits.request_bytes_max */
     uint64_t members;
+    uint64_t entries_needed; /* the log keeps this many for a lagging voter, as far as they fit */
     struct store_costs log;
     struct store_costs state;
     struct memory_range sizes[MEMORY_SIZES];

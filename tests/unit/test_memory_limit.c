@@ -113,6 +113,25 @@ TEST(test_memory_limit_pools_fit_beside_any_state_from_128_mib_up)
     }
 }
 
+TEST(test_memory_limit_entries_for_a_voter_come_out_of_the_other_pools)
+{
+    struct memory_request r = request_of(MEMBERS, 128 * CONFIG_MIB, "segments");
+    const uint64_t held = memory_plan_state_max(r.limit) * 3 / 4;
+    const struct memory_plan usual = memory_plan_make(&r, held);
+    r.entries_needed = 2 * usual.sizes[MEMORY_LOG_ENTRIES];
+    const struct memory_plan longer = memory_plan_make(&r, held);
+    assert_int_equal(longer.sizes[MEMORY_LOG_ENTRIES], r.entries_needed);
+    assert_true(longer.sizes[MEMORY_CLIENTS] < usual.sizes[MEMORY_CLIENTS]);
+    assert_in_range(longer.total, held, r.limit);
+
+    r.entries_needed = config->limits.log_keep_entries;
+    const struct memory_plan longest = memory_plan_make(&r, held);
+    assert_in_range(longest.sizes[MEMORY_LOG_ENTRIES], longer.sizes[MEMORY_LOG_ENTRIES],
+                    r.entries_needed - 1);
+    assert_in_range(longest.total, held, r.limit);
+    assert_memory_equal(longest.sizes, usual.sizes, MEMORY_CLIENTS * sizeof usual.sizes[0]);
+}
+
 TEST(test_memory_limit_mark_of_the_alarm_is_as_released)
 {
     assert_int_equal(memory_plan_state_max(16 * CONFIG_MIB), 4 * CONFIG_MIB);
