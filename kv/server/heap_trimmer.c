@@ -1,7 +1,6 @@
 /* heap_trimmer.c - see heap_trimmer.h. */
 #include "kv/server/heap_trimmer.h"
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "base/libc.h"
@@ -12,6 +11,8 @@ enum {
     PAUSE_MIN_US = 5 * 1000 * 1000,
     PAUSE_MAX_US = 60 * 1000 * 1000,
     PAUSE_FACTOR = 1000, /* times the duration of a trim that was not worthwhile */
+    HURRIED_PAUSE_MIN_US = 200 * 1000,
+    HURRIED_PAUSE_FACTOR = 10, /* times the duration of the last trim */
     WORTHWHILE_BYTES = 16 << 20,
     ONE_HEAP_BELOW = 1 << 30,
     KEPT_SHARE = 64,
@@ -50,13 +51,15 @@ void heap_trimmer_fit(uint64_t limit)
 
 uint64_t heap_trimmer_run(struct heap_trimmer *t, uint64_t now_us)
 {
-    if (now_us < t->due_us) {
+    if (now_us < (t->hurries ? t->hurried_due_us : t->due_us)) {
         return 0;
     }
     size_t before_bytes = resident_bytes();
     uint64_t before_us = server_now_us();
     libc_return_memory();
-    uint64_t backoff_us = u64_min(PAUSE_FACTOR * (server_now_us() - before_us), PAUSE_MAX_US);
+    uint64_t took_us = server_now_us() - before_us;
+    uint64_t backoff_us = u64_min(PAUSE_FACTOR * took_us, PAUSE_MAX_US);
+    t->hurried_due_us = now_us + u64_max(HURRIED_PAUSE_MIN_US, HURRIED_PAUSE_FACTOR * took_us);
     size_t after_bytes = resident_bytes();
     choose_mapped_size(t->limit, after_bytes);
     bool worthwhile = after_bytes + WORTHWHILE_BYTES <= before_bytes;

@@ -9,12 +9,17 @@
 #ifndef SYNOD_KV_SERVER_HEAP_TRIMMER_H
 #define SYNOD_KV_SERVER_HEAP_TRIMMER_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* A new trimmer is all zero but for its limit. */
 struct heap_trimmer {
     uint64_t limit; /* as for heap_trimmer_fit */
+    /* A snapshot is about to take the memory of a state that is being freed. It grows in the heap
+     * of another thread, which gets that memory only through a trim. */
+    bool hurries;
     uint64_t due_us;
+    uint64_t hurried_due_us; /* when the next trim is due if the trimmer hurries */
 };
 
 /* Makes malloc keep less if the process may use only this many bytes. Call it before the threads
