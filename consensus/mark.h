@@ -196,7 +196,29 @@
     /* the others had begun, with this very node */                                                \
     X(REPLICA_TABLE_TAKEN, "replica_table_taken", MARK_ANY)                                        \
     /* the others had begun, with the disk that this node lost */                                  \
-    X(REPLICA_EMPTY, "replica_empty", MARK_ANY)
+    X(REPLICA_EMPTY, "replica_empty", MARK_ANY)                                                    \
+    /* The memory budget. The log's disk lags: own batches wait; those of other nodes wait */      \
+    X(MEMORY_WRITE_WAITS, "memory_write_waits", MARK_ANY)                                          \
+    X(MEMORY_FORWARD_WAITS, "memory_forward_waits", MARK_ANY)                                      \
+    /* entries of peers count as lost: the log's disk lags; they follow a gap */                   \
+    X(MEMORY_ENTRIES_DROPPED, "memory_entries_dropped", MARK_ANY)                                  \
+    X(MEMORY_ACCEPT_DROPPED, "memory_accept_dropped", MARK_BOTH_PAXOS)                             \
+    X(MEMORY_FORWARD_REFUSED, "memory_forward_refused", MARK_ANY)                                  \
+    X(MEMORY_WINDOW_FULL, "memory_window_full", MARK_ANY)                                          \
+    X(MEMORY_CHUNK_DROPPED, "memory_chunk_dropped", MARK_ANY)                                      \
+    X(MEMORY_BATCH_BUFFER_FREED, "memory_batch_buffer_freed", MARK_ANY)                            \
+    /* the state's disk lags; committed entries were evicted before they were applied */           \
+    X(MEMORY_APPLY_WAITS, "memory_apply_waits", MARK_ANY)                                          \
+    X(MEMORY_ENTRIES_READ_BACK, "memory_entries_read_back", MARK_ANY)                              \
+    /* readers: of rows, of the pages of large answers, and of events */                           \
+    X(MEMORY_FETCH_WAITS, "memory_fetch_waits", MARK_ANY)                                          \
+    X(MEMORY_PAGE_WAITS, "memory_page_waits", MARK_ANY)                                            \
+    X(MEMORY_EVENTS_EXCEED_POOL, "memory_events_exceed_pool", MARK_ANY)                            \
+    X(MEMORY_LOG_WAITS_FOR_VOTER, "memory_log_waits_for_voter", MARK_ANY)                          \
+    /* two states don't fit: the old one is deleted; it only leaves memory; it comes back */       \
+    X(MEMORY_STATE_DROPPED, "memory_state_dropped", MARK_ANY)                                      \
+    X(MEMORY_STATE_UNLOADED, "memory_state_unloaded", MARK_ANY)                                    \
+    X(MEMORY_STATE_RELOADED, "memory_state_reloaded", MARK_ANY)
 /* clang-format on */
 
 enum mark {

@@ -334,6 +334,24 @@ bool node_data_is_damaged(const char *path)
     return err == ERR_CORRUPT;
 }
 
+int node_data_reload(const struct node_data *data, uint64_t applied, struct state **ret_machine,
+                     struct error *error)
+{
+    const struct node_data_options o = {.machine = &data->machine_options};
+    struct node_data again = {.state = data->state, .state_path = data->state_path};
+    int err = restore_rows(&o, &again, error);
+    if (err == OK && state_applied(again.machine) != applied) {
+        err = FAIL(error, ERR_CORRUPT, "%s ends at entry %" PRIu64 ", but had reached %" PRIu64,
+                   data->state_path, state_applied(again.machine), applied);
+    }
+    if (err != OK) {
+        state_free(again.machine);
+        return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
+    }
+    *ret_machine = again.machine;
+    return OK;
+}
+
 static void open_heads(const struct node_data_options *o, struct node_data *data)
 {
     if (o->device == NULL && !o->read_only && store_persists(o->state_store)) {

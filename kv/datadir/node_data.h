@@ -147,6 +147,11 @@ void node_data_follow_format(const struct node_data *data, struct store *state);
  * Errors: ERR_CORRUPT (the log is damaged), ERR_STATE_DAMAGED, ERR_IO. */
 MUST_USE int node_data_scrub(const struct node_data *data, struct error *error);
 
+/* Restores a new state machine from the open state database, whose last flush has reached the index
+ * `applied`. Changes no file. `error` gets one line. Errors: ERR_STATE_DAMAGED, ERR_IO. */
+MUST_USE int node_data_reload(const struct node_data *data, uint64_t applied,
+                              struct state **ret_machine, struct error *error);
+
 /* Marks the state at this path as this node's, if it is on files. Errors: ERR_NO_SPACE, ERR_IO. */
 MUST_USE int node_data_own(const struct node_data *data, const char *path, struct error *error);
 

@@ -288,6 +288,12 @@ void node_snapshot_run(struct node_data *data, struct snapshot_job *job, struct 
     case SNAPSHOT_SWITCH:
         err = spare_switch(data, error);
         break;
+    case SNAPSHOT_UNLOAD:
+        job->state = state_new(&data->machine_options);
+        break;
+    case SNAPSHOT_RELOAD:
+        err = node_data_reload(data, job->applied, &job->state, error);
+        break;
     case SNAPSHOT_DEFRAGMENT:
         job->err = defragment(data, job, error);
         return;

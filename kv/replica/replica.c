@@ -615,12 +615,12 @@ void replica_flush_failed(struct replica *r)
     r->disk.flush_failed = true;
 }
 
-/* The driver has put a snapshot, or an empty state, in the place of the old state. */
-static void state_switch(struct replica *r)
+/* A snapshot, an empty state or a reloaded one takes the place of the present state. */
+static void state_switch(struct replica *r, struct snapshot_job *job)
 {
     answer_feeder_leave_state(&r->answers);
     state_check_require(&r->check, state_applied(r->ctx.state)); /* K7 */
-    const struct log_pos pos = snapshot_receiver_switch(&r->receiver);
+    const struct log_pos pos = snapshot_receiver_switch(&r->receiver, job);
     first_revision_set(r);
     state_check_reset(&r->check);
     flusher_reset(&r->flusher, pos);
@@ -644,8 +644,9 @@ void replica_snapshot_done(struct replica *r, struct snapshot_job *job)
         view_table_job_done(&r->views, job);
     } else if (job->kind == SNAPSHOT_DEFRAGMENT) {
         defragmenter_job_done(&r->defragmenter, job);
-    } else if (job->kind == SNAPSHOT_SWITCH) {
-        state_switch(r);
+    } else if (job->kind == SNAPSHOT_SWITCH || job->kind == SNAPSHOT_UNLOAD ||
+               job->kind == SNAPSHOT_RELOAD) {
+        state_switch(r, job);
     } else if (job->kind == SNAPSHOT_WRITE || job->kind == SNAPSHOT_EMPTY) {
         snapshot_receiver_job_done(&r->receiver, job);
     }

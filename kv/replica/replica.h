@@ -549,7 +549,8 @@ struct replica_status {
     uint64_t writes_failed;  /* those that have ended so: by their deadlines, or replica_cancel */
     struct state_counts counts;
     uint64_t log_first;
-    bool stateless;          /* it has lost its state, and calls wait for a snapshot */
+    bool stateless;          /* it has lost or unloaded its state, and calls wait for a snapshot */
+    bool unloaded;           /* its state is only on the disk, so that the snapshot fits */
     uint32_t snapshot_from;  /* the peer whose snapshot is on its way here; 0: none */
     uint64_t snapshot_bytes; /* that have come of it, or of the last one */
     uint64_t snapshots;      /* installed since the start */

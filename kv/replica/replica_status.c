@@ -197,6 +197,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .log_first = log_first(ctx->log),
         .defragmenting = r->defragmenter.running,
         .stateless = ctx->stateless,
+        .unloaded = snapshot_receiver_unloaded(&r->receiver),
         .snapshot_from = install->stage != INSTALL_IDLE && !install->drops ? install->from : 0,
         .snapshot_bytes = r->receiver.bytes,
         .snapshots = r->receiver.installed,

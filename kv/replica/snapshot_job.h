@@ -35,6 +35,10 @@ enum snapshot_job_kind {
     /* The disk cannot hold two states (reclaimer.h). */
     SNAPSHOT_EMPTY,         /* like a last WRITE without rows: the spare database is empty */
     SNAPSHOT_DROP_EVIDENCE, /* deletes what disk_measure.evidence counts; it cannot fail */
+    /* The memory cannot hold two states, but the old one must stay on the disk. Neither job changes
+     * a file. No view is open, and no flush or fetch is in flight. */
+    SNAPSHOT_UNLOAD, /* gives an empty `state` */
+    SNAPSHOT_RELOAD, /* gives the `state` of the state database, which must end at `applied` */
 };
 
 struct snapshot_job {
@@ -49,6 +53,7 @@ struct snapshot_job {
     struct value *chunk; /* one reference; the worker only borrows that of a WRITE */
     bool last;
     struct state *state;      /* owned: restored from all chunks */
+    uint64_t applied;         /* RELOAD */
     struct store_place place; /* DEFRAGMENT, as the next one */
     uint64_t bytes_kept;
     int err; /* fatal, or: OK, ERR_MALFORMED (WRITE: the rows are wrong), ERR_DISK_FULL (DEFRAGMENT)

@@ -73,6 +73,12 @@ static void log_snapshot_progress(struct status_log *l, const struct replica_sta
 static void log_snapshot_in(struct status_log *l, const struct replica_status *status)
 {
     uint32_t from = status->snapshot_from;
+    if (status->unloaded && !l->unloaded) {
+        DIAG_WARN("the memory cannot hold the snapshot next to the old state, so this node has "
+                  "unloaded that state; it keeps the files until the snapshot is complete, and "
+                  "calls wait meanwhile");
+    }
+    l->unloaded = status->unloaded;
     if (status->snapshots != l->snapshots) {
         DIAG_INFO("installed the snapshot of node %u (%s): %" PRIu64 " keys at revision %" PRId64,
                   l->snapshot_from, peer_links_name(l->links, l->snapshot_from), status->keys,

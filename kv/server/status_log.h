@@ -26,6 +26,7 @@ struct status_log {
     uint64_t snapshot_bytes;
     uint8_t snapshot_wait; /* enum snapshot_wait */
     uint64_t states_dropped;
+    bool unloaded;
     uint32_t alarms_count;
     bool refusing;
     bool hangs;

@@ -10,6 +10,7 @@ import pytest
 
 from cgroups import MIB, LimitedCluster
 from load import BENCH
+from shim import Shim
 from synod_cluster import OK, PATIENCE, REFUSED, STEADY, Cluster, synod, wait_for
 
 PATIENT = {"timing": {"request_timeout_ms": "5m"}}
@@ -92,19 +93,66 @@ def test_full_memory_raises_the_alarm_and_the_way_out_fits():
         c.fill()
 
 
+SHORT_LOG = {"limits": {"log_keep_entries": 200}}
+
+
+def leave_a_full_node_behind(c):
+    """Node 1 is stopped. It needs a snapshot, and its memory cannot hold two states."""
+    c.start()
+    c.put("key", "old")
+    assert all(c.put_keys(seed) and c.wait_equal() for seed in range(1, 10))
+    last = c[1].metric("synod_log_last_index") + 20
+    assert c[1].stop() == OK
+    c.put("key", "new", node=2, flags=["--timeout", f"{PATIENCE:.0f}s"])
+    more = [BENCH, "put", "--endpoints", c[2].endpoint, "--total=200", "--clients=1"]
+    while any(c[i].metric("synod_log_first_index") <= last for i in (2, 3)):
+        subprocess.run(more, capture_output=True, check=True)
+
+
 def test_a_node_that_is_nearly_full_catches_up_by_snapshot():
-    with LimitedCluster({1: 80 * MIB}, sections=STEADY | {"limits": {"log_keep_entries": 200}}) as c:
-        c.start()
-        assert all(c.put_keys(seed) and c.wait_equal() for seed in range(1, 10))
-        last = c[1].metric("synod_log_last_index") + 20
-        assert c[1].stop() == OK
-        more = [BENCH, "put", "--endpoints", c[2].endpoint, "--total=200", "--clients=1"]
-        while any(c[i].metric("synod_log_first_index") <= last for i in (2, 3)):
-            subprocess.run(more, capture_output=True, check=True)
+    with LimitedCluster({1: 80 * MIB}, sections=STEADY | SHORT_LOG) as c:
+        leave_a_full_node_behind(c)
         c.start(1)
         c.wait_equal()
         c[1].says("has dropped that state")
         assert c.oom_kills() == 0
+
+
+def test_a_node_that_is_nearly_full_and_needed_for_the_quorum_keeps_its_files_until_it_has_caught_up():
+    patient = ["--timeout", f"{PATIENCE:.0f}s"]
+    with LimitedCluster({1: 80 * MIB}, sections=SHORT_LOG | {"timing": {"election_ms": "1s", "request_timeout_ms": "5m"}}) as c:
+        leave_a_full_node_behind(c)
+        c.stop(2, 3)
+        shim = Shim(c[1])
+
+        def expect_old_state():
+            wait_for(lambda: b"old" in c.cli("get", "key", "--consistency", "s", node=1).stdout, "the old state")
+
+        def unload():
+            """A hung disk keeps the snapshot from completing."""
+            expect_old_state()
+            commit = c[1].metric("etcd_server_proposals_committed_total")
+            wait_for(lambda: c[1].metric("synod_state_durable_index") >= commit, "a flush")
+            shim.hang("state")
+            c.start(3, ready=False)
+            wait_for(lambda: c[1].metric("etcd_debugging_mvcc_keys_total") == 0, "the state to be unloaded")
+            c[1].says("has unloaded that state")
+            c.kill(3)
+
+        shim.start()
+        unload()
+        shim.hang(None)  # The transfer fails.
+        unload()
+        c.kill(1)  # The node crashes.
+        shim.hang(None)
+        shim.start()
+        expect_old_state()
+
+        c.start(3)
+        c.wait_ready(1)
+        assert c.get("key", node=1) == "new"
+        c.put("key", "newer", node=1, flags=patient)
+        assert c.oom_kills() == 0 and "has dropped" not in c[1].log()
 
 
 def test_a_delete_in_parts_shrinks_them_and_stays_in_its_range():

@@ -185,6 +185,33 @@ TEST(test_replica_memory_pools_shrink_and_grow_with_the_state)
     assert_true(o->call_bytes_max > lowered);
 }
 
+static void hear_durable(uint32_t peer, uint64_t index)
+{
+    assert_ok(node_hear(peer, REPLICA_GOSSIP, .pos.epoch = index, .applied = index,
+                        .hash_index = UINT32_MAX));
+    node_turn();
+}
+
+TEST(test_replica_memory_short_log_waits_for_a_voter_up_to_its_setting)
+{
+    enum { PLANNED = 10, SETTING = 100, LAG = 50 };
+    start_planned(128 << 20);
+    node.options.memory.sizes[MEMORY_LOG_ENTRIES].usual = PLANNED;
+    node.options.trim_keep = SETTING;
+    replica_reload(node.replica, &node.options);
+    const struct replica_options *o = replica_current_options(node.replica);
+    node_choose_noops(2 * SETTING);
+    const uint64_t applied = node_status().applied;
+    hear_durable(2, applied);
+    hear_durable(3, 1);
+    assert_int_equal(o->trim_keep, SETTING);
+    hear_durable(3, applied);
+    assert_int_equal(o->trim_keep, PLANNED);
+    node_choose_noops(LAG);
+    hear_durable(2, applied + LAG);
+    assert_in_range(o->trim_keep, LAG, SETTING - 1);
+}
+
 TEST(test_replica_memory_slow_log_holds_back_writes_and_the_entries_of_peers)
 {
     start_planned(LIMIT);

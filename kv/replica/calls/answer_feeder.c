@@ -353,6 +353,9 @@ int answer_feeder_run(struct answer_feeder *a)
         state_stream_begin_page(feed->result);
         list_push_back(&a->runnable, node);
     }
+    if (!list_empty(&a->admitted)) {
+        context_mark_planned(a->ctx, MARK_MEMORY_PAGE_WAITS);
+    }
     int err = OK;
     for (uint32_t i = 0; i < TURN_STEPS && err == OK && !list_empty(&a->runnable); i++) {
         err = feed_step(list_entry(list_pop_front(&a->runnable), struct answer_feed, node));

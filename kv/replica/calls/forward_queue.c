@@ -98,6 +98,9 @@ void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
     bool urgent = m->commit != 0 && value->bytes.size <= URGENT_BYTES_MAX;
     uint64_t max = u64_max(q->ctx->options.call_bytes_max, q->ctx->pools.forwards);
     bool full = !urgent && q->bytes > 0 && q->bytes + value->bytes.size > max;
+    if (full) {
+        context_mark_planned(q->ctx, MARK_MEMORY_FORWARD_REFUSED);
+    }
     if (!leading(q->ctx) || q->count >= (urgent ? 2 : 1) * FORWARDS_MAX || full) {
         reject(q, m->from, m->ctx);
         return;
@@ -124,8 +127,10 @@ bool forward_queue_propose(struct forward_queue *q, bool urgent)
     struct forward *f = list_entry(node, struct forward, node);
     if (!leading(ctx)) {
         reject(q, f->from, f->id);
-    } else if ((!urgent && (context_overloaded(ctx) || context_log_full(ctx))) ||
-               !consensus_can_propose(ctx->consensus) ||
+    } else if (!urgent && context_log_full(ctx)) {
+        context_mark(ctx, MARK_MEMORY_FORWARD_WAITS);
+        return false;
+    } else if ((!urgent && context_overloaded(ctx)) || !consensus_can_propose(ctx->consensus) ||
                consensus_propose(ctx->consensus, f->value) != OK) {
         return false;
     } else if (!engine_has_leader(ctx->engine)) {

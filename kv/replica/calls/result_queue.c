@@ -89,9 +89,12 @@ static void fetches_start(struct result_queue *q)
 {
     while (!list_empty(&q->waiting)) {
         struct fetch *f = list_entry(list_first(&q->waiting), struct fetch, node);
+        if (q->rows_in_flight > 0 && q->bytes_in_flight >= q->ctx->pools.results) {
+            context_mark(q->ctx, MARK_MEMORY_FETCH_WAITS);
+            return;
+        }
         if (q->rows_in_flight > 0 &&
-            (q->rows_in_flight + f->count > q->ctx->options.fetch_rows_max ||
-             q->bytes_in_flight >= q->ctx->pools.results)) {
+            q->rows_in_flight + f->count > q->ctx->options.fetch_rows_max) {
             return;
         }
         list_remove(&f->node);

@@ -16,6 +16,9 @@ void watch_feeder_run(struct watch_feeder *w)
     if (watchable(w)) {
         watch_hub_run(w->hub, w->ctx->state, w->ctx->now_us);
     }
+    if (watch_hub_borrows_memory(w->hub)) {
+        context_mark_planned(w->ctx, MARK_MEMORY_EVENTS_EXCEED_POOL);
+    }
     while (watch_hub_next_fetch(w->hub, &wanted)) {
         struct fetch *f = row_fetcher_new(w->fetcher);
         f->revisions = wanted.revisions;

@@ -13,6 +13,9 @@ static void sample_window(const struct gossip *g, struct peer *peer)
     bool sends = g->ctx->role == ROLE_LEADER || g->ctx->role == ROLE_PROPOSER;
     bool full = sends && members_present(g->members, peer) &&
                 consensus_window_full(g->ctx->consensus, peer->id);
+    if (full) {
+        context_mark_planned(g->ctx, MARK_MEMORY_WINDOW_FULL);
+    }
     peer->full_rounds = (uint16_t) (peer->full_rounds << 1 | full);
 }
 

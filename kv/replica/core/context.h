@@ -18,7 +18,7 @@ enum timer_kind { TIMER_CALL = 1, TIMER_BATCH = 2, TIMER_ROUND = 3, TIMER_FORWAR
 enum transfer_phase {
     TRANSFER_NONE,
     TRANSFER_RECEIVING, /* a new state is being written, and the old one is still in use */
-    TRANSFER_SWITCHING, /* the new state is complete, so no new work on the old one may begin */
+    TRANSFER_SWITCHING, /* the old state is about to go or is unloaded, so no work on it begins */
 };
 
 struct context {
@@ -47,7 +47,7 @@ struct context {
 
     /* The snapshot receiver changes these, so no module may keep a pointer to the state. */
     struct state *state;
-    bool stateless; /* the state is empty and the log is trimmed, so only a snapshot can help */
+    bool stateless; /* the state is empty, because it is lost or unloaded; the log cannot fill it */
     bool caught_up; /* see replica_status */
     enum transfer_phase transfer;
 
@@ -79,6 +79,14 @@ static inline void context_mark(const struct context *ctx, enum mark mark)
 {
     if (ctx->options.consensus.trace.emit != NULL) {
         context_trace(ctx, mark_event(mark));
+    }
+}
+
+/* Reports a wait or an eviction, but only if a memory plan has set the bound. */
+static inline void context_mark_planned(const struct context *ctx, enum mark mark)
+{
+    if (ctx->options.memory.limit != 0) {
+        context_mark(ctx, mark);
     }
 }
 

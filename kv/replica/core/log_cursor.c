@@ -36,6 +36,7 @@ int log_cursor_get(struct log_cursor *c, uint64_t index, struct entry *ret_entry
     }
     int err = log_cursor_peek(c, index, ret_entry);
     if (err == ERR_AGAIN && c->loading == 0) {
+        context_mark_planned(c->ctx, MARK_MEMORY_ENTRIES_READ_BACK);
         c->loading = index;
         c->load_us = c->ctx->now_us;
         output_add_load(c->output, (struct load) {.id = c->load_id,

@@ -194,8 +194,14 @@ static int entry_end(struct applier *a)
 /* Whether the next entry must wait until the changes before it are on the disk. */
 static bool awaits_flush(const struct applier *a)
 {
-    return a->flusher->flushing ? memory_monitor_backlogged(a->memory)
-                                : flusher_starves(a->flusher);
+    if (!a->flusher->flushing) {
+        return flusher_starves(a->flusher);
+    }
+    const bool backlogged = memory_monitor_backlogged(a->memory);
+    if (backlogged) {
+        context_mark(a->ctx, MARK_MEMORY_APPLY_WAITS);
+    }
+    return backlogged;
 }
 
 void applier_begin_turn(struct applier *a)

@@ -99,16 +99,23 @@ bool memory_monitor_drops(const struct memory_monitor *m, const struct peer *fro
     }
     /* A single leader with equal memory never has this much in flight. */
     if (ctx->unstored.bytes > ctx->pools.unstored + ctx->options.memory.request_bytes) {
+        context_mark(ctx, MARK_MEMORY_ENTRIES_DROPPED);
         return true;
     }
     /* Paxos accepts entries after a gap, and they cannot leave memory until it is closed. Dropping
      * them blocks nothing if the sender knows what is chosen there. */
-    return message->type == MSG_PAXOS_ACCEPT &&
-           log_memory(ctx->log) >
-               ctx->options.log_memory_max + ctx->pools.unstored + ctx->pools.forwards &&
-           message->entries[0].index > log_commit(ctx->log) + 1 &&
-           u64_max(from->applied, message->commit) > log_commit(ctx->log) &&
-           !holds(ctx->log, log_commit(ctx->log) + 1, message->epoch);
+    const uint64_t bytes_max =
+        ctx->options.log_memory_max + ctx->pools.unstored + ctx->pools.forwards;
+    if (message->type != MSG_PAXOS_ACCEPT || log_memory(ctx->log) <= bytes_max) {
+        return false;
+    }
+    const uint64_t next = log_commit(ctx->log) + 1;
+    const bool gap = message->entries[0].index > next && !holds(ctx->log, next, message->epoch);
+    if (gap && u64_max(from->applied, message->commit) >= next) {
+        context_mark(ctx, MARK_MEMORY_ACCEPT_DROPPED);
+        return true;
+    }
+    return false;
 }
 
 bool memory_monitor_backlogged(const struct memory_monitor *m)
@@ -120,10 +127,10 @@ bool memory_monitor_backlogged(const struct memory_monitor *m)
 }
 
 /* A small state is not worth dropping. The other state may have lost large values but no keys, so
- * it never counts as smaller. */
+ * it never counts as smaller. The limit is that of the plan, which also holds without the alarm. */
 bool memory_monitor_fits_second_state(const struct memory_monitor *m, uint64_t percent)
 {
-    const uint64_t max = memory_monitor_state_max(m);
+    const uint64_t max = memory_plan_state_max(m->ctx->options.memory.limit);
     const uint64_t own = footprint_of_state(m->ctx->state);
     return max == 0 || own <= max / SMALL_SHARE || 100 + u64_max(percent, 100) <= max * 100 / own;
 }

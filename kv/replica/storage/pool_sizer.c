@@ -8,6 +8,7 @@
 enum {
     STEPS = 128,         /* the plan is ahead of the state by up to two such parts of the limit */
     SNAPSHOT_FACTOR = 2, /* the index of small rows is up to this many times their size */
+    ENTRIES_AHEAD = 8,   /* the plan is ahead of a voter's lag by one part in this many */
 };
 
 void pool_sizer_reload(struct pool_sizer *s)
@@ -38,18 +39,55 @@ static void resize(struct pool_sizer *s)
     consensus_limit_window(ctx->consensus, sizes[MEMORY_WINDOW]);
 }
 
+/* Returns how many applied entries the last voter may lack that this log can still help. A voter
+ * that crashes goes back to its durable state. One that was not heard yet may lack all entries. */
+static uint64_t voters_lag(const struct pool_sizer *s)
+{
+    const uint64_t applied = state_applied(s->ctx->state);
+    const uint64_t trimmed = log_trimmed(s->ctx->log).index;
+    uint64_t lowest = applied;
+    for (uint32_t i = 0; i < s->members->count; i++) {
+        const struct peer *peer = &s->members->peers[i];
+        const uint64_t index = peer->gossip_incarnation != 0 ? peer->durable : trimmed;
+        if (peer->vote != 0 && peer->id != s->ctx->self && index >= trimmed) {
+            lowest = u64_min(lowest, index);
+        }
+    }
+    return u64_min(applied - lowest, s->given.trim_keep);
+}
+
+/* Returns the memory that the state takes or is about to take, including a snapshot. */
+static uint64_t state_bytes(const struct pool_sizer *s)
+{
+    if (snapshot_receiver_unloaded(s->receiver)) {
+        return memory_plan_state_max(s->given.memory.limit); /* the old state may come back */
+    }
+    const uint64_t incoming = s->ctx->transfer != TRANSFER_NONE ? s->receiver->bytes : 0;
+    return s->memory->state_bytes + SNAPSHOT_FACTOR * incoming;
+}
+
 void pool_sizer_run(struct pool_sizer *s)
 {
     struct memory_request *request = &s->given.memory;
-    const uint64_t step = request->limit / STEPS + 1;
-    const uint64_t members = u64_max(s->members->count, 1);
-    const uint64_t incoming = s->ctx->transfer != TRANSFER_NONE ? s->receiver->bytes : 0;
-    const uint64_t bytes = s->memory->state_bytes + SNAPSHOT_FACTOR * incoming;
-    const bool covered = bytes < s->state_bytes && bytes + 2 * step >= s->state_bytes;
-    if (request->limit == 0 || (covered && members == request->members)) {
+    if (request->limit == 0) {
         return;
     }
+    const uint64_t step = request->limit / STEPS + 1;
+    const uint64_t members = u64_max(s->members->count, 1);
+    const uint64_t bytes = state_bytes(s);
+    const uint64_t lag = voters_lag(s);
+    const bool covered = bytes < s->state_bytes && bytes + 2 * step >= s->state_bytes;
+    const bool log_grows =
+        lag > u64_max(s->ctx->pools.sizes[MEMORY_LOG_ENTRIES], request->entries_needed);
+    const bool log_shrinks = lag < request->entries_needed / 2;
+    if (covered && members == request->members && !log_grows && !log_shrinks) {
+        return;
+    }
+    if (covered && log_grows) {
+        context_mark(s->ctx, MARK_MEMORY_LOG_WAITS_FOR_VOTER);
+    }
     request->members = members;
+    request->entries_needed = u64_min(lag + lag / ENTRIES_AHEAD, s->given.trim_keep);
     s->state_bytes = bytes + step;
     /* Rows with large values need far less than the estimate, and no state passes the mark much. */
     const uint64_t max = u64_max(memory_plan_state_max(request->limit), s->memory->state_bytes);

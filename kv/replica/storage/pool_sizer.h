@@ -3,6 +3,9 @@
  *
  * It never raises a size above the options that the driver has given, which may be lower because
  * of a small disk.
+ *
+ * A voter that the log has left behind needs a snapshot, which is hardest just when memory is
+ * short. So the log waits for such a voter, and the other pools make room for its entries.
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_POOL_SIZER_H
 #define SYNOD_KV_REPLICA_STORAGE_POOL_SIZER_H

@@ -60,6 +60,11 @@ bool reclaimer_may_drop_state(const struct reclaimer *c)
     return ask_to_drop_state(c) == SNAPSHOT_WAIT_NONE;
 }
 
+bool reclaimer_may_unload_state(const struct reclaimer *c)
+{
+    return state_durable(c->ctx->state) == log_commit(c->ctx->log);
+}
+
 /* With storage.reserve off, nothing has scaled the write buffers to a tiny disk. */
 static uint64_t headroom_wanted(const struct reclaimer *c)
 {
@@ -73,18 +78,36 @@ static uint64_t headroom_wanted(const struct reclaimer *c)
 static bool memory_lacks(const struct reclaimer *c, const struct peer *sender)
 {
     uint64_t own_bytes = u64_max(space_monitor_snapshot_size(c->space), 1);
-    return !memory_monitor_fits_second_state(c->space->memory,
+    return state_applied(c->ctx->state) > 0 &&
+           !memory_monitor_fits_second_state(c->space->memory,
                                              sender->state_bytes * 100 / own_bytes);
 }
 
 /* A node that has just returned has not heard all voters yet. If too many stay away, the cluster
- * needs this node, which can then only hope that both states fit. */
+ * needs this node, which must then keep the files of its state. */
 static bool quorum_expected(struct reclaimer *c)
 {
     if (c->quorum_until_us == 0 || ask_to_drop_state(c) != SNAPSHOT_WAIT_QUORUM) {
         c->quorum_until_us = c->ctx->now_us + QUORUM_TIMEOUT * context_peer_timeout_us(c->ctx);
     }
     return c->ctx->now_us < c->quorum_until_us;
+}
+
+/* Returns the plan for a node whose disk can hold both states. */
+static enum snapshot_plan plan_memory(struct reclaimer *c, const struct peer *sender)
+{
+    if (!memory_lacks(c, sender)) {
+        return PLAN_RECEIVE;
+    }
+    if (!quorum_expected(c)) {
+        return reclaimer_may_unload_state(c) ? PLAN_UNLOAD_STATE : PLAN_WAIT;
+    }
+    if (!reclaimer_may_drop_state(c)) {
+        c->wait = SNAPSHOT_WAIT_SCRUB;
+        return PLAN_WAIT;
+    }
+    context_mark(c->ctx, MARK_MEMORY_STATE_DROPPED);
+    return PLAN_DROP_STATE;
 }
 
 enum snapshot_plan reclaimer_plan(struct reclaimer *c, const struct peer *sender)
@@ -101,13 +124,12 @@ enum snapshot_plan reclaimer_plan(struct reclaimer *c, const struct peer *sender
     c->needed = u64_max(sender->state_bytes, learned) + c->headroom;
     c->wait = SNAPSHOT_WAIT_NONE;
     if (!s->measured || c->needed <= disk->free) {
-        if (memory_lacks(c, sender) && quorum_expected(c)) {
-            c->wait = reclaimer_may_drop_state(c) ? SNAPSHOT_WAIT_NONE : SNAPSHOT_WAIT_SCRUB;
-            return c->wait == SNAPSHOT_WAIT_NONE ? PLAN_DROP_STATE : PLAN_WAIT;
+        const enum snapshot_plan plan = plan_memory(c, sender);
+        if (plan == PLAN_RECEIVE || plan == PLAN_UNLOAD_STATE) {
+            c->free_before = disk->free;
+            c->overflow_until_us = 0;
         }
-        c->free_before = disk->free;
-        c->overflow_until_us = 0;
-        return PLAN_RECEIVE;
+        return plan;
     }
     if (disk->evidence > 0 && others_hold(c, c->evidence_index, false)) {
         c->wait = ask_to_drop(c, c->evidence_index);

@@ -11,6 +11,8 @@
  * Then no two nodes count each other. If a peer that was counted drops its state too, it has
  * counted a quorum with even newer states, and the node with the newest state counts nobody who
  * drops. Evidence needs no such care, because nobody counts it.
+ *
+ * Without that quorum, a node that lacks only memory unloads its state: the files stay.
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_RECLAIMER_H
 #define SYNOD_KV_REPLICA_STORAGE_RECLAIMER_H
@@ -33,7 +35,12 @@ struct reclaimer {
     uint64_t quorum_until_us;   /* a node that lacks memory waits for a quorum until then, or 0 */
 };
 
-enum snapshot_plan { PLAN_RECEIVE, PLAN_DROP_STATE, PLAN_WAIT };
+enum snapshot_plan {
+    PLAN_RECEIVE,      /* both states fit */
+    PLAN_UNLOAD_STATE, /* the old state leaves the memory, and stays on the disk */
+    PLAN_DROP_STATE,   /* the old state is deleted first */
+    PLAN_WAIT,
+};
 
 /* Decides what a node does that needs this peer's snapshot, and notes why it waits. */
 enum snapshot_plan reclaimer_plan(struct reclaimer *c, const struct peer *sender);
@@ -44,6 +51,8 @@ bool reclaimer_paused(const struct reclaimer *c);
 /* Whether the transfer must end for lack of space. The next plan then takes that into account. */
 bool reclaimer_overflows(struct reclaimer *c);
 bool reclaimer_may_drop_state(const struct reclaimer *c);
+/* Whether the disk has the whole state, so that a reload would bring the same one back. */
+bool reclaimer_may_unload_state(const struct reclaimer *c);
 
 /* Deletes the evidence if that is due. `received` bytes of the wanted snapshot are on the disk. */
 void reclaimer_run(struct reclaimer *c, uint64_t received);

@@ -26,9 +26,17 @@ static void enter(struct snapshot_receiver *rx, enum install_stage stage)
     rx->install.stage = stage;
     if (stage == INSTALL_IDLE) {
         rx->ctx->transfer = TRANSFER_NONE;
+    } else if (stage <= INSTALL_WRITING && !snapshot_receiver_unloaded(rx)) {
+        rx->ctx->transfer = TRANSFER_RECEIVING;
     } else {
-        rx->ctx->transfer = stage < INSTALL_COMPLETE ? TRANSFER_RECEIVING : TRANSFER_SWITCHING;
+        rx->ctx->transfer = TRANSFER_SWITCHING;
     }
+}
+
+/* Whether the node has no state on its disk either, so that any snapshot is better than none. */
+static bool state_lost(const struct snapshot_receiver *rx)
+{
+    return rx->ctx->stateless && !snapshot_receiver_unloaded(rx);
 }
 
 void snapshot_receiver_init(struct snapshot_receiver *rx)
@@ -86,7 +94,12 @@ static void abandon(struct snapshot_receiver *rx)
         space_monitor_delete(rx->space, SNAPSHOT_DISCARD);
     }
     snapshot_receiver_release(rx);
-    enter(rx, INSTALL_IDLE);
+    if (snapshot_receiver_unloaded(rx)) {
+        output_add_job(rx->output, SNAPSHOT_RELOAD)->applied = rx->install.unloaded.index;
+        enter(rx, INSTALL_RELOADING);
+    } else {
+        enter(rx, INSTALL_IDLE);
+    }
     rx->install.drops = false;
     rx->ctx->dirty = true;
 }
@@ -116,7 +129,8 @@ static void begin(struct snapshot_receiver *rx, uint32_t sender)
         output_add_job(rx->output, SNAPSHOT_EMPTY)->last = true;
         enter(rx, INSTALL_WRITING);
         in->drops = true;
-    } else if (plan == PLAN_RECEIVE) {
+    } else if (plan != PLAN_WAIT) {
+        in->unloads = plan == PLAN_UNLOAD_STATE;
         rx->id++;
         rx->bytes = 0;
         in->from = sender;
@@ -181,11 +195,13 @@ void snapshot_receiver_tick(struct snapshot_receiver *rx)
             abandon(rx);
             return; /* the next plan needs a measurement without the unfinished snapshot */
         }
+        /* If no other peer would do better, the transfer goes on where it was. But a node that has
+         * unloaded its state must not wait forever, because the cluster may need that state. */
+        const bool others_send = sender != 0 && sender != in->from;
+        const bool times_out = others_send || snapshot_receiver_unloaded(rx);
         if (sender == 0 && (moves || !members_may_send_snapshot(rx->members, from))) {
             give_up(rx, MARK_SNAPSHOT_OVERTAKEN);
-        } else if (sender == 0 || sender == in->from || in->asks == 0 ||
-                   reclaimer_paused(rx->reclaimer)) {
-            /* No other peer would do better, so the transfer goes on where it was. */
+        } else if (!times_out || in->asks == 0 || reclaimer_paused(rx->reclaimer)) {
             in->silent_us = u64_max(in->silent_us, ctx->now_us);
         } else if (ctx->now_us > in->silent_us + timeout_us) {
             give_up(rx, MARK_SNAPSHOT_SENDER_LOST);
@@ -326,6 +342,11 @@ static bool holds_rows(const struct message *m)
            m->entries[0].value->bytes.size > 0;
 }
 
+static uint64_t write_bytes_max(const struct context *ctx)
+{
+    return u64_min(WRITE_BYTES_MAX, ctx->options.consensus.message_bytes_max);
+}
+
 /* Writes the next chunk together with those that wait after it, so that slow syncs do not limit
  * the rate. A write stays small if the configured rate is low, or if space is short. The default
  * throttle keeps it small, too, because a client's sync may have to wait for the whole write. */
@@ -333,7 +354,7 @@ static void rows_write(struct snapshot_receiver *rx, const struct peer *sender)
 {
     const struct context *ctx = rx->ctx;
     struct install *in = &rx->install;
-    uint64_t bytes_max = u64_min(WRITE_BYTES_MAX, ctx->options.consensus.message_bytes_max);
+    uint64_t bytes_max = write_bytes_max(ctx);
     if (ctx->options.snapshot_rate != 0 && !in->quorum_waits) {
         bytes_max = u64_min(bytes_max, ctx->options.snapshot_rate / 8);
     } else if (throttle_us(rx, sender) > 0) {
@@ -377,12 +398,15 @@ static void chunk_take(struct snapshot_receiver *rx, const struct peer *sender)
         in->label.epoch = m->epoch;
         in->hurry_index = (sender->trimmed + m->pos.index) / 2;
     }
-    uint64_t useful_from = ctx->stateless ? log_trimmed(ctx->log).index : log_commit(ctx->log) + 1;
+    uint64_t useful_from = state_lost(rx) ? log_trimmed(ctx->log).index : log_commit(ctx->log) + 1;
     if ((!holds_rows(m) && !signs_take(rx, m)) ||
         (m->last == 0 && !consensus_label_believed(ctx->consensus, &in->label))) {
         give_up(rx, MARK_SNAPSHOT_SENDER_LOST);
     } else if (in->label.pos.index < useful_from) {
         give_up(rx, MARK_SNAPSHOT_OVERTAKEN);
+    } else if (holds_rows(m) && in->unloads) {
+        enter(rx, INSTALL_RESTING); /* the chunk stays in the ring */
+        rx->ctx->dirty = true;
     } else if (holds_rows(m)) {
         rows_write(rx, sender);
     } else {
@@ -412,7 +436,7 @@ void snapshot_receiver_receive(struct snapshot_receiver *rx, const struct peer *
                                const struct message *m)
 {
     struct install *in = &rx->install;
-    bool receiving = in->stage == INSTALL_ASKING || (in->stage == INSTALL_WRITING && !in->drops);
+    bool receiving = in->stage >= INSTALL_ASKING && in->stage <= INSTALL_UNLOADING && !in->drops;
     if (!receiving || m->from != in->from || m->ctx != rx->id) {
         return;
     }
@@ -429,8 +453,10 @@ void snapshot_receiver_receive(struct snapshot_receiver *rx, const struct peer *
     in->incarnation = in->incarnation == 0 ? peer->incarnation : in->incarnation;
     in->broken = in->broken || m->reject || peer->incarnation != in->incarnation;
     const uint64_t window = rx->ctx->pools.sizes[MEMORY_WINDOW];
-    if (m->last == in->chunks.first || in->chunks.bytes < 2 * (window + WRITE_BYTES_MAX)) {
+    if (m->last == in->chunks.first || in->chunks.bytes < 2 * (window + write_bytes_max(rx->ctx))) {
         chunk_ring_put(&in->chunks, m);
+    } else {
+        context_mark(rx->ctx, MARK_MEMORY_CHUNK_DROPPED);
     }
     if (in->stage == INSTALL_ASKING) {
         chunks_run(rx);
@@ -462,7 +488,7 @@ static bool log_switch(struct snapshot_receiver *rx)
     struct install *in = &rx->install;
     int err;
     if (!in->drops) {
-        err = ctx->stateless && in->label.pos.index <= log_commit(ctx->log)
+        err = state_lost(rx) && in->label.pos.index <= log_commit(ctx->log)
                   ? consensus_switch_state(ctx->consensus, in->label.pos)
                   : consensus_install(ctx->consensus, &in->label);
     } else if (reclaimer_may_drop_state(rx->reclaimer)) {
@@ -480,11 +506,26 @@ static bool log_switch(struct snapshot_receiver *rx)
     return err == OK;
 }
 
+/* The node may have committed more since the plan, and its disk may lack that. */
+static void unload(struct snapshot_receiver *rx)
+{
+    if (!reclaimer_may_unload_state(rx->reclaimer)) {
+        abandon(rx);
+        return;
+    }
+    rx->install.unloaded = rx->space->flusher->pos;
+    ASSERT(rx->install.unloaded.index == state_applied(rx->ctx->state));
+    (void) output_add_job(rx->output, SNAPSHOT_UNLOAD);
+    enter(rx, INSTALL_UNLOADING);
+}
+
 bool snapshot_receiver_run(struct snapshot_receiver *rx, bool at_rest)
 {
     const struct install *in = &rx->install;
     if (in->stage == INSTALL_ASKING) {
         chunks_run(rx);
+    } else if (in->stage == INSTALL_RESTING && at_rest) {
+        unload(rx);
     } else if (in->stage == INSTALL_COMPLETE) {
         return at_rest && log_switch(rx);
     } else if (in->stage == INSTALL_LOGGING && in->write != 0 && in->write <= rx->ctx->stored) {
@@ -501,21 +542,42 @@ void snapshot_receiver_log_write(struct snapshot_receiver *rx, const struct log_
     }
 }
 
-struct log_pos snapshot_receiver_switch(struct snapshot_receiver *rx)
+struct log_pos snapshot_receiver_switch(struct snapshot_receiver *rx, struct snapshot_job *job)
 {
     struct install *in = &rx->install;
-    ASSERT(in->stage == INSTALL_SWITCHING);
-    state_discard_take(in->state, rx->ctx->state);
-    rx->ctx->state = in->state;
-    rx->ctx->stateless = in->drops;
-    in->state = NULL;
-    return in->label.pos;
+    struct state **next = job->kind == SNAPSHOT_SWITCH ? &in->state : &job->state;
+    state_discard_take(*next, rx->ctx->state);
+    rx->ctx->state = *next;
+    rx->ctx->stateless = in->drops || in->stage == INSTALL_UNLOADING;
+    *next = NULL;
+    switch (in->stage) {
+    case INSTALL_UNLOADING:
+        return (struct log_pos) {0};
+    case INSTALL_RELOADING:
+        return in->unloaded;
+    default:
+        ASSERT(in->stage == INSTALL_SWITCHING);
+        return in->label.pos;
+    }
 }
 
 void snapshot_receiver_finish(struct snapshot_receiver *rx)
 {
     struct install *in = &rx->install;
+    const enum install_stage stage = in->stage;
+    if (stage == INSTALL_UNLOADING) {
+        context_mark(rx->ctx, MARK_MEMORY_STATE_UNLOADED);
+        in->unloads = false;
+        in->silent_us = rx->ctx->now_us;
+        enter(rx, INSTALL_ASKING);
+        return;
+    }
+    in->unloaded = (struct log_pos) {0};
     enter(rx, INSTALL_IDLE);
+    if (stage == INSTALL_RELOADING) {
+        context_mark(rx->ctx, MARK_MEMORY_STATE_RELOADED);
+        return;
+    }
     if (in->drops) {
         rx->states_dropped++;
         in->drops = false;

@@ -15,6 +15,16 @@
  * A node that has lost its state takes any snapshot from which its log can go on, even one below
  * its commit index. A node whose disk cannot hold both states first installs an empty one, by the
  * same steps from WRITING on. The reclaimer decides that.
+ *
+ * A node whose memory cannot hold both, and which may not delete the old state, unloads it when the
+ * first rows have arrived:
+ *
+ *     ASKING -> RESTING -> UNLOADING -> ASKING ..., and after a failure RELOADING -> IDLE
+ *
+ * An empty state stands in for the old one, whose files stay. The log still names those files, so
+ * a crash at any step finds them. Until the switch or the reload, the node stays in
+ * TRANSFER_SWITCHING: it reads, applies, flushes and trims nothing, but votes and accepts as
+ * before. It takes only a snapshot beyond its commit index, as it would with its state.
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_RECEIVER_H
 #define SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_RECEIVER_H
@@ -25,6 +35,9 @@ enum install_stage {
     INSTALL_IDLE,
     INSTALL_ASKING,    /* it waits for the next chunk */
     INSTALL_WRITING,   /* chunks are being written */
+    INSTALL_RESTING,   /* it waits for the work on the old state to end, to unload that state */
+    INSTALL_UNLOADING, /* the driver is making the empty state */
+    INSTALL_RELOADING, /* the transfer has failed, and the driver is reading the old state */
     INSTALL_COMPLETE,  /* it waits for the work on the old state to end */
     INSTALL_LOGGING,   /* the write of the log that names the new state is in flight */
     INSTALL_SWITCHING, /* the driver is exchanging the databases */
@@ -57,6 +70,8 @@ struct install {
     struct state *state;  /* the new state, from INSTALL_COMPLETE on */
     uint64_t write;       /* in INSTALL_LOGGING, the write's id; 0 until the engine has made it */
     bool drops;           /* the new state is an empty one, which makes space for a snapshot */
+    bool unloads;         /* the old state must leave the memory before any rows are written */
+    struct log_pos unloaded; /* its last entry from INSTALL_UNLOADING on; otherwise index 0 */
 };
 
 struct snapshot_receiver {
@@ -95,9 +110,16 @@ void snapshot_receiver_log_write(struct snapshot_receiver *rx, const struct log_
 /* A SNAPSHOT_WRITE or a SNAPSHOT_EMPTY is done. */
 void snapshot_receiver_job_done(struct snapshot_receiver *rx, struct snapshot_job *job);
 
-/* A SNAPSHOT_SWITCH is done. Replaces context.state, and returns the new state's last entry. The
- * caller then resets the modules that depend on the state, and calls snapshot_receiver_finish. */
-struct log_pos snapshot_receiver_switch(struct snapshot_receiver *rx);
+/* A SNAPSHOT_SWITCH, SNAPSHOT_UNLOAD or SNAPSHOT_RELOAD is done. Replaces context.state, and
+ * returns the new state's last entry. The caller then resets the modules that depend on the state,
+ * and calls snapshot_receiver_finish. */
+struct log_pos snapshot_receiver_switch(struct snapshot_receiver *rx, struct snapshot_job *job);
 void snapshot_receiver_finish(struct snapshot_receiver *rx);
+
+/* Whether the node's state is only on the disk. */
+static inline bool snapshot_receiver_unloaded(const struct snapshot_receiver *rx)
+{
+    return rx->install.unloaded.index != 0;
+}
 
 #endif
