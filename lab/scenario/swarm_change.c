@@ -122,13 +122,8 @@ void swarm_changes(struct swarm *w)
 /* Most nodes get the new program. Around each raise, one may get the old one again (U1, U2). */
 void swarm_upgrades(struct swarm *w)
 {
-    bool calm = true; /* such runs are rare, and stay so */
-    for (uint32_t i = 0; i < w->s->steps_count; i++) {
-        uint8_t kind = w->s->steps[i].kind;
-        calm = calm && (kind == STEP_CLOCK_DRIFT || !scenario_step_harms(kind));
-    }
     swarm_domain(w, DOMAIN_UPGRADES);
-    if (!swarm_chance(w, UPGRADES_PERCENT) || calm || w->reserved_us != 0 ||
+    if (!swarm_chance(w, UPGRADES_PERCENT) || swarm_is_calm(w) || w->reserved_us != 0 ||
         scenario_coordinates(w->s)) {
         return;
     }
@@ -152,8 +147,7 @@ void swarm_upgrades(struct swarm *w)
     }
 }
 
-/* At the sender or the receiver of a chunk, or around the write that switches to the snapshot. */
-static void aim_at_snapshot(struct swarm *w, uint64_t at_us)
+void swarm_aim_at_snapshot(struct swarm *w, uint64_t at_us)
 {
     static const uint8_t conditions[] = {WHEN_CHUNK_LEAVES, WHEN_CHUNK_ARRIVES, WHEN_INSTALLS};
     struct scenario_step step = any_fault(w);
@@ -207,7 +201,7 @@ void swarm_snapshots(struct swarm *w)
         step.for_us = swarm_draw(w, w->election_us, 6 * w->election_us);
         swarm_emit(w, step);
         for (uint64_t k = swarm_draw(w, 0, 2); k > 0; k--) {
-            aim_at_snapshot(w, step.at_us);
+            swarm_aim_at_snapshot(w, step.at_us);
         }
     }
 }

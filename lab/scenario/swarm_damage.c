@@ -113,17 +113,15 @@ void swarm_rot(struct swarm *w)
     swarm_domain(w, DOMAIN_ROT);
     bool trims = s->options[OPTION_TRIM_KEEP] <= 500 || s->options[OPTION_TRIM_KEEP_BYTES] <= 32768;
     bool rots = s->mode == SCENARIO_SAFETY && s->nodes >= 3 && swarm_chance(w, trims ? 60 : 10);
-    bool calm = true; /* A seed without faults stays so. */
     for (uint32_t i = 0; i < s->steps_count; i++) {
         const uint8_t kind = s->steps[i].kind;
-        calm = calm && (kind == STEP_CLOCK_DRIFT || !scenario_step_harms(kind));
         /* An operator who removes the last holder of a state loses it. */
         rots = rots && kind != STEP_REMOVE && kind != STEP_RETIRE && kind != STEP_REPLACE;
     }
     for (uint32_t i = 1; i <= s->nodes; i++) {
         rots = rots && !w->victim[i];
     }
-    if (!rots || calm || scenario_founders(s) < s->nodes) {
+    if (!rots || swarm_is_calm(w) || scenario_founders(s) < s->nodes) {
         return;
     }
     const uint64_t away_us = swarm_draw(w, 1, w->end_us / 4);

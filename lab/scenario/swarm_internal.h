@@ -6,6 +6,7 @@
  *     swarm_damage.c   the atlas: who may lose what on disk; the first moments and the last ones
  *     swarm_change.c   changes of the configuration and snapshots, and faults at their moment
  *     swarm_member.c   changes of the members
+ *     swarm_memory.c   nodes whose memory is nearly full
  *
  * Each domain draws from a generator of its own, so that one more draw in one changes nothing in
  * the others.
@@ -43,6 +44,7 @@ enum swarm_domain {
     DOMAIN_GRPC,
     DOMAIN_STRAGGLER,
     DOMAIN_TURNS,
+    DOMAIN_MEMORY,
 };
 
 struct swarm {
@@ -76,6 +78,9 @@ void swarm_emit(struct swarm *w, struct scenario_step step);
 /* Adds a step as it is. */
 void swarm_add(struct swarm *w, struct scenario_step step);
 
+/* Whether the seed has no faults so far. Such a seed stays so. */
+bool swarm_is_calm(const struct swarm *w);
+
 /* The kinds of fault, and the steps of one that begins at at_us. */
 uint32_t swarm_faults_count(void);
 uint32_t swarm_fault_nodes(uint32_t fault); /* without so many nodes it is none */
@@ -100,6 +105,10 @@ void swarm_aim(struct swarm *w, uint64_t at_us);
 
 /* Short logs, nodes that fall behind them, and faults of their snapshots; often none. */
 void swarm_snapshots(struct swarm *w);
+/* A fault at the sender or the receiver of a chunk, or around the switch to the snapshot. */
+void swarm_aim_at_snapshot(struct swarm *w, uint64_t at_us);
+/* Sometimes gives the nodes a memory plan. Comes after the snapshots and the API. */
+void swarm_memory(struct swarm *w);
 /* What stays broken outside of the core: the last steps. */
 void swarm_end_liveness(struct swarm *w);
 

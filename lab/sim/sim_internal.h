@@ -168,6 +168,7 @@ struct node {
     struct sim_port *port;   /* see sim_pipe.h */
     struct rng rng;          /* of its disk times */
     bool limited;            /* by the last STEP_RELOAD */
+    uint64_t pools_us;       /* when it draws the sizes of its pools again (sim_limits.h) */
     uint64_t wake_us;
     uint64_t tick_us; /* by its own clock: from then on, an input gets a tick first */
     bool collects;    /* inputs wait for the turn at wake_us */

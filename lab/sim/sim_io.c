@@ -270,8 +270,9 @@ static void state_done(struct sim *sim, struct node *n)
 static void snapshot_check_alone(struct sim *sim, const struct node *n)
 {
     uint8_t kind = snapshot_first(n)->kind;
+    bool replaces = kind == SNAPSHOT_SWITCH || kind == SNAPSHOT_UNLOAD || kind == SNAPSHOT_RELOAD;
     if ((kind == SNAPSHOT_OPEN && n->flush != NULL) ||
-        (kind == SNAPSHOT_SWITCH && (n->flush != NULL || n->fetches > 0))) {
+        (replaces && (n->flush != NULL || n->fetches > 0))) {
         run_fail(sim->run, "R10", "node %u %s its state database while that is in use", n->number,
                  kind == SNAPSHOT_OPEN ? "takes a view of" : "replaces");
     }

@@ -8,7 +8,12 @@
 #include "kv/replica/replica.h"
 #include "lab/sim/sim_internal.h"
 
-enum { DOUBLINGS_MAX = 10 };
+enum {
+    DOUBLINGS_MAX = 10,
+    MEMORY_LIMIT = 4,             /* it leaves one byte for the state */
+    POOL_BYTES_PER_ENTRY = 32,    /* the log keeps one entry for this many bytes of a pool */
+    API_CLIENTS_BYTES_MIN = 1 << 18, /* the API needs room for the largest request of a flood */
+};
 
 static const enum scenario_option LIMITS[] = {
     OPTION_LOG_MEMORY, OPTION_LOG_SLOTS,     OPTION_BATCH_COMMANDS, OPTION_BATCH_BYTES,
@@ -33,6 +38,28 @@ uint64_t sim_limits_draw(const struct scenario *s, struct replica_options *o)
     scenario_release(&usual);
     scenario_replica_options(&own, o);
     return own.options[OPTION_PEER_QUEUE];
+}
+
+void sim_limits_draw_pools(const struct scenario *s, uint64_t now_us, struct replica_options *o)
+{
+    const uint64_t most = s->options[OPTION_MEMORY_POOLS];
+    if (most == 0) {
+        return;
+    }
+    struct rng rng;
+    rng_init(&rng, o->consensus.seed ^ now_us);
+    const uint64_t pool = rng_between(&rng, 1 + most / 4, most);
+    const uint64_t api = s->options[OPTION_CLIENTS_BYTES];
+    const uint64_t clients = s->options[OPTION_GRPC] != 0
+                                 ? rng_between(&rng, u64_min(api, API_CLIENTS_BYTES_MIN), api)
+                                 : pool;
+    o->memory = (struct memory_request) {.limit = MEMORY_LIMIT, .request_bytes = clients / 4};
+    for (enum memory_size i = 0; i < MEMORY_SIZES; i++) {
+        o->memory.sizes[i] = (struct memory_range) {.given = pool, .set = true};
+    }
+    o->memory.sizes[MEMORY_CLIENTS].given = u64_max(clients, 4); /* readers get a quarter */
+    o->memory.sizes[MEMORY_LOG_ENTRIES].given = pool / POOL_BYTES_PER_ENTRY;
+    o->memory.sizes[MEMORY_LOG_BYTES].given = o->trim_keep_bytes;
 }
 
 void sim_limits_check_backlog(struct sim *sim, struct node *n, bool starting)

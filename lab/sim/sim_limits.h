@@ -4,6 +4,10 @@
  * With `option mixed-limits`, a node draws its limits on messages, batches, queues and the log
  * at each start. Each lies between the scenario's value and the default. Settings that
  * affect applied results stay the same everywhere.
+ *
+ * With `option memory-pools`, a node has a memory plan whose limit any state exceeds, so it never
+ * holds two states. A simulated state is too small to move a real plan. The node therefore draws
+ * the sizes of its pools, and draws them again every few election timeouts. It raises no alarm.
  */
 #ifndef SYNOD_LAB_SIM_SIM_LIMITS_H
 #define SYNOD_LAB_SIM_SIM_LIMITS_H
@@ -13,6 +17,9 @@
 /* Fills in the scenario's options for the node whose seed is already in o->consensus. Returns how
  * many bytes each lane of that node's links may queue. */
 uint64_t sim_limits_draw(const struct scenario *s, struct replica_options *o);
+
+/* Fills in the memory plan that the node with these options has at this time. */
+void sim_limits_draw_pools(const struct scenario *s, uint64_t now_us, struct replica_options *o);
 
 struct sim;
 struct node;

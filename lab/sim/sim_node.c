@@ -20,7 +20,29 @@ enum {
     TAKES_MAX = 4,
     TURN_US = 20, /* until a replica with more work gets its next turn */
     SLEPT_US = 10000, /* as in server_wake: an input after such a pause gets a tick first */
+    POOLS_TIMEOUTS = 2, /* election timeouts for which the pools keep their sizes */
 };
+
+/* The node's limits. */
+
+static void limits_fill(const struct sim *sim, struct node *n, struct replica_options *o)
+{
+    n->queue_max = sim_limits_draw(sim->scenario, o);
+    o->results_bytes_max = budget_plan(sim->scenario->options[OPTION_CLIENTS_BYTES]).results;
+    sim_space_options(sim, o);
+    sim_limits_draw_pools(sim->scenario, sim->now_us, o);
+    n->pools_us = sim->now_us + POOLS_TIMEOUTS * o->consensus.election_us;
+}
+
+static void pools_resize(const struct sim *sim, struct node *n)
+{
+    const bool planned = sim->scenario->options[OPTION_MEMORY_POOLS] != 0;
+    if (planned && sim->now_us >= n->pools_us && !n->limited) {
+        struct replica_options o = *replica_current_options(n->replica);
+        limits_fill(sim, n, &o);
+        replica_reload(n->replica, &o);
+    }
+}
 
 /* The node's own clock. */
 
@@ -158,6 +180,7 @@ static void tick(struct sim *sim, struct node *n)
 static void take_output(struct sim *sim, struct node *n)
 {
     n->collects = false;
+    pools_resize(sim, n);
     sim_space_turn(sim, n);
     sim_port_read(sim, n);
     for (uint32_t i = 0; i < TAKES_MAX && (i == 0 || replica_has_output(n->replica)); i++) {
@@ -267,10 +290,8 @@ static void options_fill(const struct sim *sim, struct node *n, struct replica_o
     o->consensus.seed = sim->scenario->seed ^ (uint64_t) n->number << 32 ^ n->life << 40;
     o->consensus.trace = sim_sink((struct sim *) sim);
     o->priority = sim->scenario->priorities[n->number];
-    n->queue_max = sim_limits_draw(sim->scenario, o);
-    o->results_bytes_max = budget_plan(sim->scenario->options[OPTION_CLIENTS_BYTES]).results;
+    limits_fill(sim, n, o);
     sim_format_options(sim, n, o);
-    sim_space_options(sim, o);
 }
 
 static bool disk_has(void *ctx, const char *path)

@@ -62,13 +62,17 @@ static void endless_disk_measure(const struct sim *sim, struct node *n)
 void sim_space_turn(struct sim *sim, struct node *n)
 {
     struct sim_space *s = &n->space;
+    const struct state *state = replica_state(n->replica);
+    s->index = state_applied(state);
     if (fill_percent(sim) == 0) {
         endless_disk_measure(sim, n);
         return;
     }
-    const struct state *state = replica_state(n->replica);
-    s->state = state_size_in_use(state);
-    s->index = state_applied(state);
+    struct replica_status status;
+    replica_status(n->replica, &status);
+    if (!status.unloaded) {
+        s->state = state_size_in_use(state);
+    }
     sim->largest_state = u64_max(sim->largest_state, s->state);
     if (sim->now_us < s->measure_us) {
         return;
@@ -127,10 +131,7 @@ static void judge_drop(struct sim *sim, const struct node *n, uint64_t index)
 void sim_space_job_done(struct sim *sim, struct node *n, const struct snapshot_job *job)
 {
     struct sim_space *s = &n->space;
-    if (fill_percent(sim) == 0) {
-        return;
-    }
-    if (job->kind == SNAPSHOT_WRITE) {
+    if (job->kind == SNAPSHOT_WRITE && fill_percent(sim) != 0) {
         s->spare = state_size_in_use(job->last ? job->state : n->data.spare.machine);
         if (free_bytes(sim, n) == 0) {
             run_fail(sim->run, "D11", "node %u fills its disk with a snapshot", n->number);
@@ -145,6 +146,10 @@ void sim_space_job_done(struct sim *sim, struct node *n, const struct snapshot_j
         run_note(sim->run, n->number, "drops its state");
     } else if (job->kind == SNAPSHOT_EMPTY) {
         observer_state_harmed(sim->observer, n->id); /* a restart may now find the empty state */
+    } else if (job->kind == SNAPSHOT_UNLOAD) {
+        run_note(sim->run, n->number, "unloads its state");
+    } else if (job->kind == SNAPSHOT_RELOAD) {
+        run_note(sim->run, n->number, "reloads its state");
     }
     if (job->kind == SNAPSHOT_SWITCH || job->kind == SNAPSHOT_DISCARD) {
         s->spare = 0;

@@ -170,7 +170,9 @@ void sim_streams_turn(struct sim *sim, const struct node *n)
             s->named = watch_stream_next(s->stream, &response);
             if (s->named) {
                 s->credit--;
-                if (response.created && !response.canceled) {
+                /* A response may stay queued while the node drops or unloads its state. */
+                const bool outlived = response.revision > state_revision(replica_state(n->replica));
+                if (response.created && !response.canceled && !outlived) {
                     sim_space_shown(sim, n, "starts a watch");
                 }
                 deliver(sim, s, &response);

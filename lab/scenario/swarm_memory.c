@@ -1,0 +1,56 @@
+/*
+ * swarm_memory.c - seeds whose nodes are nearly full, so that their pools are small and two states
+ * don't fit (lab/sim/sim_limits.h).
+ */
+#include "base/mem.h"
+#include "kv/replica/replica_defaults.h"
+#include "lab/scenario/swarm_internal.h"
+
+/* A node falls behind the logs. When it returns, so many others go down that the rest has no quorum
+ * without it. Faults then hit its snapshot. */
+static void need_the_straggler(struct swarm *w)
+{
+    const uint32_t nodes = w->s->nodes;
+    const uint32_t absent = (nodes - 1) / 2;
+    uint32_t order[SCENARIO_NODES_MAX];
+    swarm_shuffle(w, order);
+    struct scenario_step step = {.kind = STEP_CRASH, .a = order[0]};
+    step.at_us = swarm_draw(w, w->end_us / 8, w->end_us / 2);
+    step.for_us = swarm_draw(w, 4 * w->election_us, 12 * w->election_us);
+    swarm_emit(w, step);
+    step.at_us += step.for_us;
+    step.for_us = swarm_draw(w, 10 * w->election_us, 30 * w->election_us);
+    for (uint32_t i = 1; i <= absent; i++) {
+        step.a = order[i];
+        swarm_emit(w, step);
+    }
+    for (uint64_t i = swarm_draw(w, 0, 2); i > 0; i--) {
+        swarm_aim_at_snapshot(w, step.at_us);
+    }
+    if (swarm_chance(w, 67)) { /* every possible sender fails in the middle of the snapshot */
+        step.when.kind = WHEN_CHUNK_ARRIVES;
+        step.for_us = swarm_draw(w, 1, 6 * w->election_us);
+        for (uint32_t i = absent + 1; i < nodes; i++) {
+            step.a = order[i];
+            swarm_emit(w, step);
+        }
+    }
+}
+
+void swarm_memory(struct swarm *w)
+{
+    struct scenario *s = w->s;
+    uint64_t *o = s->options;
+    const bool short_logs = o[OPTION_TRIM_KEEP] < DEFAULT_LOG_KEEP_ENTRIES ||
+                            o[OPTION_TRIM_KEEP_BYTES] < DEFAULT_LOG_KEEP_BYTES;
+    swarm_domain(w, DOMAIN_MEMORY);
+    if (!swarm_chance(w, short_logs || o[OPTION_GRPC] != 0 ? 25 : 10)) {
+        return;
+    }
+    /* Liveness asks for answers in time, so calls must not wait for the pools. */
+    o[OPTION_MEMORY_POOLS] =
+        s->mode == SCENARIO_LIVENESS ? 1 << 22 : swarm_magnitude(w, 1 << 8, 1 << 13);
+    if (short_logs && s->nodes >= 3 && w->reserved_us == 0 && !swarm_is_calm(w)) {
+        need_the_straggler(w);
+    }
+}
