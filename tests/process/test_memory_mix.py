@@ -46,7 +46,7 @@ class Mix:
         self.peak = self.received = 0
 
     def revision(self):
-        return int(min(node.metric("etcd_debugging_mvcc_current_revision") for node in self.c.nodes.values()))
+        return int(min(self.c[i].metric("etcd_debugging_mvcc_current_revision") for i in self.c.running()))
 
     def fill(self):
         node = self.c[1]
@@ -66,7 +66,7 @@ class Mix:
 
     def reader(self, path, request):
         """Starts a client that reads fast, slowly or not at all."""
-        node = self.c[self.random.choice(self.c.ids)]
+        node = self.c[self.random.choice(self.c.running())]
         client = self.stack.enter_context(socket.create_connection((node.host, node.client_port), PATIENCE))
         body = json.dumps(request)
         client.sendall(
@@ -127,6 +127,38 @@ class Mix:
         self.c.wait_ready(timeout=4 * PATIENCE)
         print(f"peak {self.peak // MIB} MiB, revision {self.revision()}, {self.received // MIB} MiB read so far")
 
+    def make_room(self):
+        assert self.c.cli("compact", "now", flags=["--timeout", f"{PATIENCE:.0f}s"]).returncode == OK
+        wait_for(lambda: not self.c.has_alarm(), "the alarm to clear")
+
+    def need_an_absent_member(self):
+        """Stops a member until the logs have left it behind, and then another one."""
+        c = self.c
+        absent, failing, sender = self.random.sample(c.ids, 3)
+        print("long absence of node", absent)
+        c.wait_equal()
+        last = c[absent].metric("synod_log_last_index") + 20
+        c[absent].kill()
+        flags = "put --key-space 10 --key-size 3 --value-size 1000000 --total 40 --clients 2 --timeout 5m"
+        while c[sender].metric("synod_log_first_index") <= last:
+            subprocess.run([BENCH, *flags.split(), "--endpoints", c[sender].endpoint], capture_output=True, check=True)
+        c[failing].kill()
+        self.shims[absent].start()
+        wait_for(lambda: c[absent].http("/livez")[0] == 200, "the member to start")
+        self.peak = 0
+
+        def serves():
+            self.run(1)
+            return c[absent].ready()
+
+        with self.stack:
+            self.start_clients()
+            wait_for(serves, "the member to catch up", timeout=8 * PATIENCE)
+        c[absent].says("has unloaded that state")
+        print(f"peak {self.peak // MIB} MiB")
+        self.shims[failing].start()
+        c.wait_ready(timeout=4 * PATIENCE)
+
 
 @pytest.mark.parametrize("store", ["segments", "leveldb"])
 def test_no_node_is_killed_and_puts_work_at_the_end(store):
@@ -138,8 +170,9 @@ def test_no_node_is_killed_and_puts_work_at_the_end(store):
         faults = mix.random.sample(FAULTS, len(FAULTS))
         for i in range(ROUNDS):
             mix.round(faults[i % len(faults)])
-        assert c.cli("compact", "now", flags=["--timeout", f"{PATIENCE:.0f}s"]).returncode == OK
-        wait_for(lambda: not c.has_alarm(), "the alarm to clear")
+        mix.make_room()
+        mix.need_an_absent_member()
+        mix.make_room()
         for i in c.ids:
             c.put("last", "x" * 1500000, node=i, flags=["--timeout", f"{PATIENCE:.0f}s"])
         c.wait_equal()
