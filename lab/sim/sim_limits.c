@@ -10,8 +10,8 @@
 
 enum {
     DOUBLINGS_MAX = 10,
-    MEMORY_LIMIT = 4,             /* it leaves one byte for the state */
-    POOL_BYTES_PER_ENTRY = 32,    /* the log keeps one entry for this many bytes of a pool */
+    MEMORY_LIMIT = 4,                /* it leaves one byte for the state */
+    POOL_BYTES_PER_ENTRY = 32,       /* the log keeps one entry for this many bytes of a pool */
     API_CLIENTS_BYTES_MIN = 1 << 18, /* the API needs room for the largest request of a flood */
 };
 

@@ -120,7 +120,9 @@ def test_a_node_that_is_nearly_full_catches_up_by_snapshot():
 
 def test_a_node_that_is_nearly_full_and_needed_for_the_quorum_keeps_its_files_until_it_has_caught_up():
     patient = ["--timeout", f"{PATIENCE:.0f}s"]
-    with LimitedCluster({1: 80 * MIB}, sections=SHORT_LOG | {"timing": {"election_ms": "1s", "request_timeout_ms": "5m"}}) as c:
+    with LimitedCluster(
+        {1: 80 * MIB}, sections=SHORT_LOG | {"timing": {"election_ms": "1s", "request_timeout_ms": "5m"}}
+    ) as c:
         leave_a_full_node_behind(c)
         c.stop(2, 3)
         shim = Shim(c[1])
