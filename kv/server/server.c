@@ -80,6 +80,7 @@ static void follow_status(struct server *s)
     struct replica_status status;
     replica_status(s->context.replica, &status);
     status_log_update(&s->status_log, &status);
+    s->handles->heap.hurries = status.stateless && status.snapshot_from != 0;
     if (!s->handles->stopping) {
         status_log_ready(&s->status_log, &status, s->api);
     }
