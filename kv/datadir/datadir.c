@@ -207,7 +207,7 @@ struct node_data_options datadir_data_options(struct datadir *d)
         .identity = &d->identity,
         .members = &d->replica->consensus.members,
         .machine = &d->machine,
-        .create = o->create,
+        .create = o->create && d->written == 0,
         .open_key = open_key,
         .ctx = d,
     };
@@ -246,7 +246,17 @@ int datadir_open(struct datadir *d, struct error *error)
         int deleted = node_dir_delete(options.dir, "rebuild", error);
         err = err != OK ? err : deleted;
     }
-    return err;
+    if (err != OK) {
+        return err;
+    }
+    if (d->data.recovery.written < d->written) {
+        return STORE_FAIL(error, ERR_STALE,
+                          "%s/log is an old copy: it has only %" PRIu64 " of this node's %" PRIu64
+                          " writes",
+                          d->path, d->data.recovery.written, d->written);
+    }
+    d->written = d->data.recovery.written;
+    return OK;
 }
 
 int datadir_open_read_only(struct datadir *d, bool running, struct error *error)

@@ -49,6 +49,9 @@ struct datadir {
     struct space_request request;          /* what `plan` was made from */
     struct space_plan plan;                /* the limits that count in place of configured ones */
     struct node_data data;
+    /* The log has made this many writes durable. Whoever writes to it counts on. A count that is
+     * set before datadir_open comes from an earlier run, and the log must still have as many. */
+    uint64_t written;
 };
 
 /* Touches no file. Both options are borrowed until datadir_release, which closes the stores. */
@@ -70,7 +73,8 @@ MUST_USE int datadir_prepare(struct datadir *d, bool own_only, int *lock_fd, str
 void datadir_identify(struct datadir *d, const char *name);
 
 /* Plans the limits, opens the stores and the key, and counts this start. If DIR/rebuild exists, it
- * sets the state aside. Errors: ERR_MEMBER_UNKNOWN (removed), and those of node_data_open. */
+ * sets the state aside. Errors: ERR_MEMBER_UNKNOWN (removed), ERR_STALE (the log has fewer writes
+ * than `written`), and those of node_data_open. */
 MUST_USE int datadir_open(struct datadir *d, struct error *error);
 
 /* Loads the member file and opens the stores as a start would, but changes no file. `running` says

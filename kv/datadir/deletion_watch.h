@@ -19,12 +19,17 @@ MUST_USE int deletion_watch_new(const char *dir, struct deletion_watch **ret_wat
                                 struct error *error);
 void deletion_watch_free(struct deletion_watch *w); /* `w` may be NULL. */
 
-/* These two may block on the disk, and any thread may call them. */
+/* These may block on the disk, and any thread may call them. */
 
 /* Whether the log has lost the marker of its store, without which no start or repair can read it.
  */
 bool deletion_watch_log_gone(const struct deletion_watch *w);
 /* Whether the whole data directory has been deleted or emptied. */
 bool deletion_watch_all_gone(const struct deletion_watch *w);
+/* Whether the log's marker has no name left anywhere, so that it cannot come back. A shared folder
+ * may be unable to tell, and then the result is false. */
+bool deletion_watch_unlinked(const struct deletion_watch *w);
+/* Whether the path `dir` leads to the very directory, log and marker that the watch holds open. */
+bool deletion_watch_is_at(const struct deletion_watch *w, const char *dir);
 
 #endif

@@ -78,8 +78,8 @@ struct disk_job {
     struct evidence_owner owner; /* SIZE, SNAPSHOT */
 
     const struct deletion_watch *deletions;
-    bool log_gone; /* SIZE; WRITE and TRIM after an error */
-    bool all_gone; /* SIZE */
+    bool log_gone;         /* WRITE and TRIM after an error */
+    struct log_look *look; /* SIZE */
 };
 
 static struct disk_job *job_new(enum job_kind kind)
@@ -147,6 +147,7 @@ static void lose_write(struct disk_workers *w, const struct log_write *write)
     const uint64_t bytes = write == NULL ? 0 : write->bytes;
     w->log_queued -= bytes;
     w->log_lost += bytes + LOG_LOST_OVERHEAD;
+    missing_log_begin(&w->missing_log, server_now_us());
     scrubber_log_deleted(w->scrubber);
     if (w->log_lost > LOG_LOST_MAX) {
         scrubber_fail_if_damaged(w->scrubber);
@@ -157,6 +158,9 @@ static void log_done(void *ctx, struct job *base)
 {
     struct disk_workers *w = ctx;
     struct disk_job *job = container_of(base, struct disk_job, job);
+    if (job->kind == JOB_WRITE && job->err == OK) {
+        w->context->dir->written++;
+    }
     if (job->log_gone || w->scrubber->log_deleted) {
         lose_write(w, job->write);
     } else if (job->err != OK) {
@@ -328,8 +332,7 @@ static void measure(const struct node_data *data, struct disk_job *job)
         stat(dir, &top) == 0 && stat(log_path.text, &log) == 0 && top.st_dev != log.st_dev;
     disk->log_free = disk->log_apart ? node_dir_free(log_path.text) : 0;
     disk->evidence = node_evidence_size(dir, &job->owner);
-    job->log_gone = deletion_watch_log_gone(job->deletions);
-    job->all_gone = deletion_watch_all_gone(job->deletions);
+    log_look_run(job->look);
 }
 
 /* This thread replaces the state database, so it also measures and scrubs it. The replica keeps
@@ -374,12 +377,10 @@ static void defragment_note(struct disk_workers *w, const struct disk_job *job)
     }
 }
 
-/* `synod cluster down` finds a node by its directory, so nothing could stop one that has none. */
-static void note_deletions(struct disk_workers *w, const struct disk_job *job)
+static void note_deletions(struct disk_workers *w, const struct log_look *look)
 {
-    if (job->all_gone && w->context->options->local_cluster != NULL) {
-        server_fail(w->context, ERR_IO, "data directory %s was deleted", job->dir);
-    } else if (job->log_gone) {
+    missing_log_looked(&w->missing_log, w->context, look);
+    if (look->log_gone && w->context->error.code == OK) {
         scrubber_log_deleted(w->scrubber);
     }
 }
@@ -398,7 +399,8 @@ static void snapshot_done(void *ctx, struct job *base)
         job->disk.log_missed = w->log_missed;
         replica_disk_measured(w->context->replica, &job->disk);
         w->measure_pending = false;
-        note_deletions(w, job);
+        note_deletions(w, job->look);
+        free(job->look);
     } else if (job->kind == JOB_SCRUB) {
         scrubber_end_step(w->scrubber);
     } else if (job->kind == JOB_CARD) {
@@ -545,19 +547,48 @@ void disk_workers_measure(struct disk_workers *w, uint64_t now_us)
     w->measure_due_us = now_us + MEASURE_INTERVAL_US;
     struct disk_job *job = job_new(JOB_SIZE);
     job->disk.flushed = replica_flushed_bytes(w->context->replica);
+    const struct datadir *dir = w->context->dir;
+    job->look = xcalloc(1, sizeof *job->look);
+    job->look->log = (struct returned_log) {dir->path, w->deletions, &dir->data, dir->written};
+    /* A missing log gets no new jobs, so its count of writes is final once its writer is idle. */
+    job->look->checks =
+        missing_log_check_due(&w->missing_log, now_us) && worker_pending(w->log) == 0;
     submit(w, w->snapshot, job);
+}
+
+/* A log that has gone missing is left alone, because its path may lead to a copy by now. */
+static void change_log(struct disk_workers *w, struct replica_output *output)
+{
+    const bool missing = w->scrubber->log_deleted;
+    while (!list_empty(&output->writes)) {
+        struct log_write *write =
+            list_entry(list_pop_front(&output->writes), struct log_write, node);
+        w->log_queued += write->bytes;
+        w->log_missed += write->bytes;
+        if (missing) {
+            lose_write(w, write);
+            log_write_free(write);
+        } else {
+            struct disk_job *job = job_new(JOB_WRITE);
+            job->write = write;
+            submit(w, w->log, job);
+        }
+    }
+    if (missing) {
+        return;
+    }
+    if (output->trim.index != 0) {
+        struct disk_job *job = job_new(JOB_TRIM);
+        job->trim = output->trim;
+        submit(w, w->log, job);
+    }
+    log_reclaimer_consider(&w->reclaimer, output->trim.index != 0);
 }
 
 void disk_workers_carry_out(struct disk_workers *w, struct replica_output *output)
 {
     struct disk_job *job;
-    while (!list_empty(&output->writes)) {
-        job = job_new(JOB_WRITE);
-        job->write = container_of(list_pop_front(&output->writes), struct log_write, node);
-        w->log_queued += job->write->bytes;
-        w->log_missed += job->write->bytes;
-        submit(w, w->log, job);
-    }
+    change_log(w, output);
     while (!list_empty(&output->snapshot_jobs)) {
         job = job_new(JOB_SNAPSHOT);
         job->snapshot =
@@ -565,12 +596,6 @@ void disk_workers_carry_out(struct disk_workers *w, struct replica_output *outpu
         bool slow = job->snapshot->kind == SNAPSHOT_DEFRAGMENT;
         submit(w, slow ? w->defragment : w->snapshot, job);
     }
-    if (output->trim.index != 0) {
-        job = job_new(JOB_TRIM);
-        job->trim = output->trim;
-        submit(w, w->log, job);
-    }
-    log_reclaimer_consider(&w->reclaimer, output->trim.index != 0);
     if (output->flush != NULL) {
         job = job_new(JOB_FLUSH);
         job->flush = output->flush;

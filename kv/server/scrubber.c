@@ -162,11 +162,12 @@ void scrubber_log_deleted(struct scrubber *c)
     }
     c->log_deleted = true;
     (void) snprintf(c->damage[0], REASON_SIZE, REFUSAL_LOG_DAMAGED "%s/log was deleted", dir);
-    DIAG_ERROR("%s/log was deleted, so this node no longer votes or acknowledges writes; unless "
-               "the other nodes are sound, do not restart it, and try to take a backup: synod "
-               "snapshot save FILE --endpoints THIS_NODE; if that fails, save the output of: synod "
-               "get --prefix '' --consistency s -w json --endpoints THIS_NODE",
-               dir);
+    DIAG_ERROR(
+        "%s/log was deleted or moved, so this node neither votes nor acknowledges writes "
+        "until the same files are back; unless the other nodes are sound, do not restart it, and "
+        "try to take a backup: synod snapshot save FILE --endpoints THIS_NODE; if that fails, save "
+        "the output of: synod get --prefix '' --consistency s -w json --endpoints THIS_NODE",
+        dir);
     replica_disk_damaged(c->context->replica, damage_of(c));
     replica_log_deleted(c->context->replica);
     if (!c->stepping) { /* Healing needs the small files, which a round rewrites first. */

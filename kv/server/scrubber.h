@@ -41,7 +41,7 @@ struct scrubber {
     bool hurries;     /* A node waits for a round. */
     uint64_t wanted;  /* What replica_scrub_wanted said when this round began. */
     bool postponed;   /* This round could not read the log or the state. */
-    bool log_deleted; /* Only a restart clears this. */
+    bool log_deleted; /* This lasts until the run ends. */
     struct scrub_step step;
 };
 

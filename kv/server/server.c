@@ -10,7 +10,7 @@
  * grace_us at most. A second signal, or a fatal error, closes at once.
  *
  * If its data is of no use, a node gets new data (server_heal.c) and lives again in the same
- * process.
+ * process. It also begins a new run when a log that was missing is back (missing_log.h).
  */
 #include "kv/server/server.h"
 
@@ -93,7 +93,8 @@ static void follow_status(struct server *s)
         disk_workers_save_card(&s->disk);
         disk_workers_scrub(&s->disk, s->context.tick_us);
     }
-    if (status.disk.may_mend && !s->handles->stopping) {
+    if (status.disk.may_mend && !s->handles->stopping &&
+        !missing_log_awaited(&s->disk.missing_log, s->context.tick_us)) {
         scrubber_fail_if_damaged(&s->scrubber);
     }
     if (status.removed) {
@@ -472,6 +473,8 @@ static int serve(struct server *s, struct error *error)
 static int live(struct server *s, int cause, struct error *error)
 {
     struct server_loop *h = s->handles;
+    /* The log may vanish or be replaced once more between its check and this run. */
+    const uint64_t written = s->disk.missing_log.returned ? s->dir.written : 0;
     *h = (struct server_loop){.prepare.data = s};
     *s = (struct server) {.options = s->options,
                           .loop = s->loop,
@@ -481,6 +484,7 @@ static int live(struct server *s, int cause, struct error *error)
                           .timer = &h->timer};
     s->context.peer_tls = s->process->peer_tls;
     datadir_init(&s->dir, &s->options->dir, &s->options->replica);
+    s->dir.written = written;
     ERR_IGNORE(uv_prepare_init(s->loop, &h->prepare)); /* these make no system call */
     ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
     ERR_IGNORE(uv_idle_init(s->loop, &h->idle));
@@ -500,6 +504,10 @@ static int live_on(struct server *s, struct error *error)
 {
     for (;;) {
         int err = live(s, OK, error);
+        if (s->disk.missing_log.returned && !s->process->signalled) {
+            error_clear(error);
+            continue;
+        }
         if (s->process->signalled || !server_heal_may(s, err)) {
             return err;
         }

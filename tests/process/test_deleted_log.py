@@ -1,7 +1,9 @@
-"""A node whose log is deleted while it runs (docs/guide/disks.md)."""
+"""A node whose log is deleted or moved away while it runs (docs/guide/disks.md)."""
 
 import os
+import re
 import shutil
+import signal
 from pathlib import Path
 
 import pytest
@@ -86,6 +88,188 @@ def test_a_busy_leader_heals_if_the_others_are_sound(store):
         node.says("healing: node")
         wait_for(node.ready, "the node to serve")
         assert c.get("k", node=node.id) == "3" * 50_000
+
+
+def move_files(source, target, pattern="*"):
+    target.mkdir(exist_ok=True)
+    for path in source.glob(pattern):
+        path.rename(target / path.name)
+
+
+def take_log_away(node):
+    """Moves the log's files into a folder, and returns that."""
+    away = Path(node.cluster.dir, f"{node.name}-away")
+    move_files(Path(node.data_dir, "log"), away)
+    node.says("log was deleted")
+    return away
+
+
+def marker_in(log):
+    return next(name for name in ("SEGMENTS", "CURRENT") if (log / name).exists())
+
+
+def newest_file_in(log):
+    return max([*log.glob("*.seg"), *log.glob("*.log")])
+
+
+def assert_keeps_refusing(c, cause, value):
+    wait_for(lambda: re.search(f"keeps refusing writes: .*{cause}", c[1].log()), f"a refusal with '{cause}'")
+    assert not c[1].ready()
+    assert synod("put", "k", "lost", "--endpoints", c[1].endpoint, "--timeout", "200ms").returncode != OK
+    assert c.get("k") == value
+    assert "opens it again" not in c[1].log()
+
+
+def assert_serves_again(c, value):
+    c[1].says("opens it again")
+    c.wait_ready()
+    assert c.get("k") == value
+    c.put("k", "after")
+    c.restart()
+    assert c.get("k") == "after"
+
+
+@pytest.mark.parametrize("store", STORES)
+def test_a_log_that_comes_back_is_served_again_every_time(store):
+    with Cluster(nodes=1, sections=settings(store)) as c:
+        c.start()
+        for times in 1, 2:
+            c.put("k", str(times))
+            away = take_log_away(c[1])
+            wait_for(lambda: not c[1].ready(), "the node to refuse")
+            assert synod("put", "k", "lost", "--endpoints", c[1].endpoint, "--timeout", "200ms").returncode != OK
+            move_files(away, Path(c[1].data_dir, "log"))
+            wait_for(lambda times=times: c[1].log().count("opens it again") == times, "the node to reopen its log")
+            c.wait_ready()
+            assert c.get("k") == str(times)
+        assert_serves_again(c, "2")
+
+
+@pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
+def test_a_member_whose_log_comes_back_keeps_its_id_and_catches_up(engine):
+    with Cluster(engine=engine, sections=settings(STORES[0])) as c:
+        c.start()
+        c.put("k", "before")
+        away = take_log_away(c[3])
+        c.put("k", "meanwhile", node=1)
+        c[1].says("verifying the log and the state now")  # Node 3 could heal from now on.
+        move_files(away, Path(c[3].data_dir, "log"))
+        c[3].says("opens it again")
+        c.wait_ready(3)
+        c[1].kill()
+        assert c.get("k", node=3) == "meanwhile"
+        c.put("k", "after", node=3)
+        assert "healing" not in c[3].log()
+
+
+@pytest.mark.parametrize("store", STORES)
+@pytest.mark.parametrize("unseen", [False, True], ids=["later", "between_two_looks"])
+def test_an_old_copy_is_refused(store, unseen):
+    with Cluster(nodes=1, sections=settings(store)) as c:
+        c.start()
+        c.put("k", "old")
+        c.stop()
+        c.save_data(f"{c.dir}/old")
+        c.start()
+        c.put("k", "new")
+        if unseen:
+            for path in Path(c.dir, "old", "n1", "log").iterdir():
+                path.rename(Path(c[1].data_dir, "log", path.name))
+        else:
+            delete(c[1].data_dir)
+            c[1].says("log was deleted")
+            Path(c.dir, "old", "n1").rename(c[1].data_dir)
+        assert_keeps_refusing(c, "not the ones that this node has open", "new")
+        assert synod("snapshot", "save", f"{c.dir}/backup", "--endpoints", c[1].endpoint).returncode == OK
+
+
+@pytest.mark.parametrize("store", STORES)
+@pytest.mark.parametrize("contents", ["old", "half"])
+def test_old_or_half_copied_contents_in_the_same_files_are_refused(store, contents):
+    with Cluster(nodes=1, sections=settings(store)) as c:
+        c.start()
+        log = Path(c[1].data_dir, "log")
+        c.put("k", "old")
+        file = newest_file_in(log)
+        old = file.read_bytes()
+        c.put("k", "new")
+        away = take_log_away(c[1])
+        new = (away / file.name).read_bytes()
+        # Most of a new segment is blank, so the cut has to come early to hit a record.
+        (away / file.name).write_bytes(old if contents == "old" else new[: min(len(new) // 2, 1024)])
+        move_files(away, log)
+        assert_keeps_refusing(c, "has only" if contents == "old" else "", "new")
+        file.write_bytes(new)
+        assert_serves_again(c, "new")
+
+
+@pytest.mark.parametrize("store", STORES)
+def test_a_half_finished_return_and_a_current_copy_are_refused(store):
+    with Cluster(nodes=1, sections=settings(store)) as c:
+        c.start()
+        log = Path(c[1].data_dir, "log")
+        c.put("k", "v")
+        away = take_log_away(c[1])
+        move_files(away, log, marker_in(away))
+        assert_keeps_refusing(c, "cannot (open|read)", "v")
+        file = newest_file_in(away)
+        shutil.copy(file, log)
+        file = file.rename(Path(c.dir, file.name))
+        move_files(away, log)
+        assert_keeps_refusing(c, f"{file.name} is missing or was replaced", "v")
+        file.rename(log / file.name)
+        assert_serves_again(c, "v")
+
+
+@pytest.mark.parametrize("name", ["state", "key", "lock"])
+def test_a_log_is_not_reopened_before_the_rest_of_the_directory_is_back(name):
+    with Cluster(nodes=1, sections=settings(STORES[0])) as c:
+        c.start()
+        c.put("k", "v")
+        wait_for(lambda: c[1].files("members"), "the member file")
+        path = Path(c[1].data_dir, name)
+        aside = path.rename(Path(c.dir, name))
+        if name == "key":  # The node would rewrite a missing one.
+            path.mkdir()
+        move_files(take_log_away(c[1]), Path(c[1].data_dir, "log"))
+        assert_keeps_refusing(c, f"n1/{name}", "v")
+        if name == "key":
+            path.rmdir()
+        aside.rename(path)
+        assert_serves_again(c, "v")
+
+
+def test_a_log_is_not_reopened_beside_a_state_that_ends_before_it():
+    with Cluster(nodes=1, sections=settings(STORES[0]) | {"limits": {"log_keep_entries": 0}}) as c:
+        c.start()
+        wait_for(lambda: c.put("k", "v") or c[1].metric("synod_log_first_index") > 2, "a trim")
+        away = take_log_away(c[1])
+        state = Path(c[1].data_dir, "state")
+        file = newest_file_in(state)
+        contents = file.read_bytes()
+        file.write_bytes(b"")
+        move_files(away, Path(c[1].data_dir, "log"))
+        assert_keeps_refusing(c, "state is older than the log", "v")
+        file.write_bytes(contents)
+        assert_serves_again(c, "v")
+
+
+def test_a_node_of_a_local_cluster_waits_for_files_that_may_come_back():
+    with LocalCluster(nodes=1) as c:
+        c.command("up", "--detach")
+        data, away = Path(c.dir, "n1"), Path(c.dir, "away")
+        pid = c.pid(1)
+        os.kill(pid, signal.SIGSTOP)
+        move_files(data / "log", Path(c.dir, "log-away"))
+        move_files(data, away)
+        os.kill(pid, signal.SIGCONT)
+        try:
+            wait_for(lambda: "log was deleted" in Path(c.dir, "n1.log").read_text(), "the node to notice")
+        finally:
+            move_files(away, data)
+            move_files(Path(c.dir, "log-away"), data / "log")
+        wait_for(lambda: "opens it again" in Path(c.dir, "n1.log").read_text(), "the node to reopen its log")
+        assert c.pid(1) == pid
 
 
 def test_a_renamed_directory_is_not_a_deleted_one():

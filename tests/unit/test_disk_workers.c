@@ -61,8 +61,10 @@ static int setup(void **state)
                                          .create = &(struct identity) {1, ENGINE_RAFT, "test"}};
     assert_ok(logstore_open(&crowded_ops, path, &log, &dir.data.log, NULL));
     assert_int_equal(uv_loop_init(&loop), 0);
-    context = (struct server_context) {
-        .options = &options, .loop = &loop, .dir = &dir, .replica = node.replica};
+    context = (struct server_context) {.options = &options,
+                                       .loop = &loop,
+                                       .dir = &dir,
+                                       .replica = node.replica};
     workers = (struct disk_workers) {0};
     assert_ok(disk_workers_start(&workers, &context, &scrubber, NULL));
     output = (struct replica_output) {0};
