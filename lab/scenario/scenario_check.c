@@ -110,6 +110,8 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         {surplus != 0, "priorities: there are more of them than nodes"},
         {s->renewal_us + s->leaderless_us != 0 && s->holders == 0,
          "expect renewals: there are no lease holders"},
+        {s->loss_permyriad == 10000 && s->nodes > 1 && !s->expect_red,
+         "network loss: the nodes could never meet; write `at 4s link all<->all loss 100% for 5s`"},
         {s->rate != 0 && s->clients == 0, "rate: there are no clients to make calls"},
         {s->preload_us != 0 && s->clients == 0, "preload: there are no clients to put the keys"},
         {s->preload_us >= s->length_us, "preload: the time must be before `length`"},

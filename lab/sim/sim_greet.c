@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "lab/sim/sim_internal.h"
 
-enum { REDIAL_US = 50000, WHY_MAX = 4096 };
+enum { REDIAL_US = 50000, WHY_MAX = 4096, TOTAL_LOSS = 10000 };
 
 void sim_greet_later(struct sim *sim, const struct node *n, uint64_t after_us)
 {
@@ -54,27 +54,38 @@ bool sim_greet_reaches(const struct sim *sim, const struct node *n, uint32_t to)
     return !apart(sim, n->number, to) && sim->nodes[to].replica != NULL;
 }
 
-static void dial(struct sim *sim, struct node *n, struct sim_peer *peer)
+/* Returns false if the link loses every hello. The caller then has to dial again later. */
+static bool dial(struct sim *sim, struct node *n, struct sim_peer *peer)
 {
     peer->connection = ++sim->connection_number;
     peer->dialled = CONNECTION_DOWN;
     if (!sim_greet_reaches(sim, n, peer->node)) {
-        return; /* what ends that lets it dial again */
+        return true; /* what ends that lets it dial again */
     }
     struct greeting greeting = {.key = n->key, .connection = peer->connection};
     replica_hello(n->replica, peer->id, &greeting.hello);
-    peer->dialled = CONNECTION_DIALLED;
-    if (!sim_greet_say(sim, n, peer->node, &greeting)) {
+    if (sim_greet_say(sim, n, peer->node, &greeting)) {
+        peer->dialled = CONNECTION_DIALLED;
+    } else if (sim->links[n->number][peer->node].state.loss_permyriad == TOTAL_LOSS) {
+        return false;
+    } else {
         redial_later(sim, n, peer);
     }
+    return true;
 }
 
+/* Each EVENT_DIAL dials every peer. So the links that lose everything share one, or the number of
+ * events would multiply in each round. */
 static void dial_all(struct sim *sim, struct node *n, bool anew)
 {
+    bool again = false;
     for (uint32_t i = 0; i < n->peers_count; i++) {
         if (anew || n->peers[i].dialled == CONNECTION_DOWN) {
-            dial(sim, n, &n->peers[i]);
+            again |= !dial(sim, n, &n->peers[i]);
         }
+    }
+    if (again) {
+        sim_greet_later(sim, n, REDIAL_US);
     }
 }
 

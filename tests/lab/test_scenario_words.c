@@ -36,6 +36,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "line 1: `1`: unknown version of the language; write 2 or 3, or leave the line out"},
         {"scenario 4",
          "line 1: `4`: unknown version of the language; write 2 or 3, or leave the line out"},
+        {"network loss 100%",
+         "network loss: the nodes could never meet; write `at 4s link all<->all loss 100% for 5s`"},
         {"crash leader", "line 1: `crash`: say when it happens: begin the line with `at 4s`"},
         {"at 1s disk 1 drop",
          "line 1: `drop`: unknown fault; one of slow, delay, hang, hang-state, lie, eio, enospc, "

@@ -258,6 +258,13 @@ TEST(test_tcp_loss_of_everything_breaks_the_connection_and_is_reported)
                 run("%s", head).counts[COUNT_LOSS_REPORTS]);
 }
 
+TEST(test_tcp_loss_of_everything_does_not_multiply_the_hellos)
+{
+    const char *head = "length 4s\nclients 1\nat 2s crash 1 for 1ms\nat 2s";
+    assert_true(run("%s link 1->all loss 100%% for 800ms", head).counts[COUNT_EVENTS] <
+                2 * run("%s cut 1->all for 800ms", head).counts[COUNT_EVENTS]);
+}
+
 /* The bounds are a third of and three times what Linux gave on loopback under this load. */
 TEST(test_tcp_loss_costs_about_what_it_does_in_the_kernel)
 {
