@@ -44,7 +44,10 @@ static void report_undone(struct run *r, uint8_t kind, uint64_t targets, uint64_
     const struct run_overlaps *o = &director_of(r)->overlaps;
     for (uint32_t i = 0; i < o->count && r->result->undone[0] == '\0'; i++) {
         const struct fault_in_force *f = &o->at[i];
-        if (matches(f, kind, targets) && at_us < u64_min(f->until_us, r->length_us)) {
+        bool is_timed = f->step.when.kind == WHEN_TIME && f->step.for_us != 0;
+        /* On real processes, a fault's actual end is a little later than the script's. */
+        uint64_t until_us = is_timed ? f->step.at_us + f->step.for_us : f->until_us;
+        if (matches(f, kind, targets) && at_us < u64_min(until_us, r->length_us)) {
             struct buf text;
             buf_init(&text, SIZE_MAX / 4);
             scenario_put_action(&(struct printer) {.out = &text}, &f->step);
@@ -62,8 +65,8 @@ uint64_t overlap_begin(struct run *r, const struct scenario_step *step, uint32_t
     struct run_overlaps *o = &director_of(r)->overlaps;
     enum step_span span = scenario_step_span(step->kind);
     struct fault_in_force f = {*step, targets, run_now(r) + step->for_us, 0, 0};
-    if (step->for_us == 0 && scenario_step_end(step->kind) != STEP_NONE) {
-        f.until_us = UINT64_MAX;
+    if (scenario_step_end(step->kind) != STEP_NONE) {
+        f.until_us = step->for_us == 0 ? UINT64_MAX : trigger_end_us(&r->trigger, step, run_now(r));
     }
     if (span == STEP_SPAN_DOWN || span == STEP_SPAN_PAUSED) {
         f.node = node;

@@ -320,8 +320,10 @@ static bool take_step(struct run *r, const struct roles *roles, const struct sce
 bool run_step(struct run *r, const struct scenario_step *step)
 {
     const struct roles roles = roles_now(r);
+    struct scenario_step now = *step;
+    now.at_us = run_now(r);
     run_effects_begin(r, TRIGGER_END);
-    return take_step(r, &roles, step, CAUSE_SCRIPT);
+    return take_step(r, &roles, &now, CAUSE_SCRIPT);
 }
 
 /* Steps that are due at the same moment see the same roles, so that several lines can describe one

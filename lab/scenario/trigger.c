@@ -277,12 +277,27 @@ void trigger_down(struct trigger *t, uint32_t node, uint64_t now_us)
     fire(t, WHEN_STOPS, &(struct happened){.now_us = now_us, .node = node});
 }
 
+uint64_t trigger_end_us(const struct trigger *t, const struct scenario_step *step, uint64_t now_us)
+{
+    const struct scenario *s = t->scenario;
+    uint64_t end_us = now_us + step->for_us;
+    if (step->when.kind != WHEN_TIME) {
+        return end_us;
+    }
+    for (uint32_t i = t->next; i < s->steps_count && s->steps[i].at_us < end_us; i++) {
+        if (s->steps[i].when.kind == WHEN_TIME && s->steps[i].at_us >= step->at_us + step->for_us) {
+            return s->steps[i].at_us;
+        }
+    }
+    return end_us;
+}
+
 void trigger_undo(struct trigger *t, const struct scenario_step *step, uint32_t node,
                   uint64_t now_us)
 {
     struct scenario_step end;
     if (scenario_undo(step, node, &end)) {
-        end.at_us = now_us + step->for_us;
+        end.at_us = trigger_end_us(t, step, now_us);
         trigger_end(t, &end);
     }
 }

@@ -91,8 +91,12 @@ void trigger_down(struct trigger *t, uint32_t node, uint64_t now_us);
 bool trigger_next(struct trigger *t, uint64_t now_us, struct trigger_due *ret_due);
 uint64_t trigger_due(const struct trigger *t);
 
+/* Returns when a fault that begins now has to end: for_us later. On real processes it begins a
+ * little late, and still ends before the steps that the script has at or after its end. */
+uint64_t trigger_end_us(const struct trigger *t, const struct scenario_step *step, uint64_t now_us);
+
 /* `step` was carried out just now on `node` (what `leader` stood for; SCENARIO_NODE_ALL for `all`):
- * if it has an end, that is due for_us later. */
+ * if it has an end, that is due at trigger_end_us. */
 void trigger_undo(struct trigger *t, const struct scenario_step *step, uint32_t node,
                   uint64_t now_us);
 

@@ -229,6 +229,16 @@ TEST(test_trigger_end_goes_before_a_condition_that_was_due_first)
     end();
 }
 
+TEST(test_trigger_fault_that_began_late_still_ends_before_the_next)
+{
+    begin("at 1s crash 1 for 1s\nat 1s crash 2 for 2s\nat 2s crash 1\n");
+    assert_due(SECOND + 5000, "1s crash 1 for 1s; 1s crash 2 for 2s");
+    trigger_undo(&trigger, &scenario.steps[0], 1, SECOND + 5000);
+    trigger_undo(&trigger, &scenario.steps[1], 2, SECOND + 5000);
+    assert_due(UINT64_MAX, "2s restart 1; 2s crash 1; 3.005s restart 2");
+    end();
+}
+
 /* In the order of time, whatever was added first, and never more than there is room for. */
 TEST(test_trigger_pending_is_ordered_and_bounded)
 {
