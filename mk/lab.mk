@@ -45,13 +45,14 @@ $(OUT)/commit: FORCE
 	@commit='$(COMMIT)'; $(call write_if_changed,echo "$$commit")
 
 # The standard situations, or ALL scripts, on every engine. Real processes run in real time.
-TRIALS ?= $(if $(ON_PROCESSES),$(if $(filter-out 0,$(ALL)),1,2),$(if $(filter-out 0,$(ALL)),6,20))
+TRIALS ?= $(if $(ON_PROCESSES),$(if $(filter-out 0,$(ALL)),1,2),$(if $(filter-out 0,$(ALL)),6,10))
 ON_PROCESSES = $(filter-out 0,$(REAL))
 compare:
 	$(if $(STORE),$(if $(ON_PROCESSES),,$(error STORE needs real processes: add REAL=1)))
 	@scripts/install-deps $(if $(ON_PROCESSES),,--only Chart.js)
 	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim $(if $(ON_PROCESSES),$(BIN)/synod $(SHIM))
-	@$(BIN)/synod-sim compare $(if $(filter-out 0,$(ALL)),,--situations) --trials $(TRIALS) --output $(BIN)/compare \
+	@$(BIN)/synod-sim compare $(if $(filter-out 0,$(ALL)),,--situations) --trials $(TRIALS) \
+	  --output $(BIN)/compare$(if $(ON_PROCESSES),-real)$(if $(filter-out 0,$(call typed,CLASSIC)),-classic) \
 	  $(if $(filter-out 0,$(call typed,CLASSIC)),--classic) \
 	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real) $(if $(STORE),--store '$(STORE)')
 

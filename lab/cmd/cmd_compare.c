@@ -25,18 +25,18 @@ enum {
     SEEDS_TEXT_MAX = 96,
     FIGURES_MAX = 32,
     PAGE_COLUMNS = 160, /* a file or a pipe is not cut to a terminal's width */
-    RUN_MS = 10,        /* of a core for each second that a script simulates, more or less */
-    CALL_US = 35,       /* and for each call of its rate */
     REAL_START_S = 2,   /* processes come up, and are judged */
 };
 
 #define TRIALS_SIM 20
+#define TRIALS_SITUATIONS 10
 #define TRIALS_REAL 3
 
 static const struct cmd_flag both_flags[] = {
     CMD_NUMBER(
         "trials", 0, 1, COMPARE_TRIALS_MAX,
         "number of trials (compare: " HELP_NUMBER(TRIALS_SIM) " per script and engine, "
+        HELP_NUMBER(TRIALS_SITUATIONS) " with --situations, "
         HELP_NUMBER(TRIALS_REAL) " with --real; figures: depends on the figure)"),
     {"seed", 's', FLAG_TEXT, "SEED",
      .help = "seed of the first trial; later trials count up (compare: the script's; figures: 1)"},
@@ -62,6 +62,7 @@ static const struct cmd_flag compare_flags[] = {
     CMD_STORE,
     {"netns", .help = "with --real: cut links with network namespaces (needs root)"},
     {"situations", .help = "run the standard situations and print one screen (make compare)"},
+    {"details", .help = "also print every measure of every script, and the confidence intervals"},
     {"classic", .help = "turn off Synod's extensions to the papers; safety is checked, but "
                         "`expect` lines are not"},
     {"list", .help = "list the scripts with their descriptions, and exit"},
@@ -142,8 +143,7 @@ static int write_comparison(const struct comparison *c, const struct cmd_args *a
     if (f == NULL || ferror(f) != 0 || fclose(f) != 0) {
         return cmd_unwritten(error, files->csv);
     }
-    (void) printf("%swrote %s, %s, %s\n", situation_is_standard(c->options) ? "" : "\n",
-                  files->result.html, files->result.json, files->csv);
+    (void) printf("wrote %s, %s, %s\n", files->result.html, files->result.json, files->csv);
     return OK;
 }
 
@@ -174,14 +174,17 @@ static int parse_compare(const struct cmd_args *args, struct compare_options *o,
                          args->cli.words[0]);
     }
     o->brief = cmd_given(args, "situations");
+    o->details = cmd_given(args, "details");
     o->classic = cmd_given(args, "classic");
     o->seed_set = cmd_given(args, "seed");
     o->store = cmd_text(args, "store");
     o->netns = cmd_given(args, "netns");
     o->run.chunk = 1;
     o->run.limit_s = o->run.real ? 900 : 0;
-    if (o->run.trials == 0) {
-        o->run.trials = o->run.real ? TRIALS_REAL : TRIALS_SIM;
+    if (o->run.trials == 0 && o->run.real) {
+        o->run.trials = TRIALS_REAL;
+    } else if (o->run.trials == 0) {
+        o->run.trials = o->brief ? TRIALS_SITUATIONS : TRIALS_SIM;
     }
     return err != OK ? err : parse_engines(args, o, error);
 }
@@ -207,17 +210,17 @@ static uint32_t announce_skips(const struct compare_options *o, const struct com
     return count;
 }
 
-/* Says what will be run, and about how long it will take. */
+/* Says what will be run, and how long real processes need. The progress bar estimates the time
+ * of simulated runs, which depends on the machine, from the runs so far. */
 static void announce(const struct compare_options *o)
 {
     uint64_t runs = 0;
     double seconds = 0;
     for (uint32_t i = 0; i < o->scripts_count; i++) {
         double length = (double) o->scripts[i].scenario.length_us / 1e6;
-        double cpu = length * (RUN_MS / 1e3 + o->scripts[i].scenario.rate * (CALL_US / 1e6));
         uint32_t count = (o->engines_count - announce_skips(o, &o->scripts[i])) * o->run.trials;
         runs += count;
-        seconds += count * (o->run.real ? length + REAL_START_S : cpu / o->run.workers);
+        seconds += count * (length + REAL_START_S);
     }
     if (o->classic || (o->brief && !o->run.real)) {
         struct table t;
@@ -230,9 +233,12 @@ static void announce(const struct compare_options *o)
     if (o->etcd != NULL) {
         (void) fprintf(stderr, "%s is etcd %s\n", o->etcd, o->etcd_version);
     }
-    (void) fprintf(stderr, "%llu run%s, about %.0f %s on an idle machine\n",
-                   (unsigned long long) runs, runs == 1 ? "" : "s",
-                   seconds < 90 ? seconds + 1 : seconds / 60, seconds < 90 ? "s" : "min");
+    (void) fprintf(stderr, "%" PRIu64 " run%s", runs, runs == 1 ? "" : "s");
+    if (o->run.real) {
+        (void) fprintf(stderr, " in real time, about %.0f %s",
+                       seconds < 90 ? seconds + 1 : seconds / 60, seconds < 90 ? "s" : "min");
+    }
+    (void) fputc('\n', stderr);
 }
 
 static int finish_compare(const struct comparison *c, const struct cmd_args *args,
@@ -244,8 +250,7 @@ static int finish_compare(const struct comparison *c, const struct cmd_args *arg
         compare_text(c, stdout, terminal ? cmd_columns() : PAGE_COLUMNS, terminal);
     }
     int result = cmd_given(args, "no-output") ? OK : write_comparison(c, args, files, error);
-    if (terminal && situation_is_standard(c->options) && !cmd_given(args, "quiet") &&
-        c->wrong + c->skipped == 0 && !c->stopped) {
+    if (terminal && !cmd_given(args, "quiet") && c->wrong + c->skipped == 0 && !c->stopped) {
         return result; /* The summary has said that all runs passed. */
     }
     (void) printf("%u of %u cells as expected", cells - c->skipped - c->wrong, cells);
@@ -340,10 +345,10 @@ const struct cmd cmd_compare = {
     .usage = "[--real] [SCRIPT...]",
     .description =
         "Runs fault scripts on every engine with the same seeds, clients, log and disks,\n"
-        "and checks each run. Prints which engine wins and by how much, then the effect\n"
-        "on clients and the cost. Also writes the results as HTML, JSON and CSV. SCRIPT\n"
-        "is a file or a name from --list; by default, all built-in scripts are run, and\n"
-        "only a summary is printed.\n",
+        "and checks each run. Prints the longest pause, the failed calls and the median\n"
+        "put of each script, and when to choose which engine. Also writes all measures\n"
+        "as HTML, JSON and CSV. SCRIPT is a file or a name from --list; by default, all\n"
+        "built-in scripts are run, and only a summary is printed.\n",
     .notes = "  synod-sim compare isolate-leader --trials 200\n"
              "  synod-sim compare --real crash-leader isolate-leader\n"
              "\n"

@@ -3,97 +3,201 @@
  */
 #include "lab/compare/advice.h"
 
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
 #include "base/text/text.h"
 
-struct advice {
-    const struct advice_row *rows, *end;
-    uint32_t side;
-    struct buf *out;
-    size_t start; /* the size of `out` before the first reason */
+enum { SIDES = 2, GAINS_SIZE = 192 };
+
+/* What the two sides have won in one script. */
+struct finding {
+    const struct situation *situation;
+    char gains[SIDES][GAINS_SIZE]; /* Each completes "This side has ...", or is empty. */
+    bool said;
 };
 
-static const struct advice_row NONE;
+struct findings {
+    struct finding *at;
+    uint32_t count;
+};
 
-static bool is_down(const struct advice_row *row)
+bool advice_leads(const struct advice_row *row, uint32_t side)
 {
-    return row->situation.measure == MEASURE_DOWN;
-}
-
-/* Returns the last row of a kind. Of a script's two rows, that is the latency. */
-static const struct advice_row *find(const struct advice *a, enum situation_kind kind)
-{
-    const struct advice_row *found = &NONE;
-    for (const struct advice_row *row = a->rows; row < a->end; row++) {
-        found = row->situation.kind == kind ? row : found;
+    double gain = row->means[1 - side] - row->means[side];
+    double least = fmax(row->means[0], row->means[1]) * ADVICE_PERCENT / 100;
+    if (row->situation.measure == MEASURE_THROUGHPUT) {
+        gain = -gain;
+    } else if (row->situation.measure == MEASURE_PAUSE) {
+        least = fmax(least, ADVICE_PAUSE_US);
+    } else if (row->situation.measure == MEASURE_MAJORITY_FAILED) {
+        least = fmax(least, ADVICE_FAILED_POINTS);
     }
-    return found;
+    return gain > 0 && gain >= least;
 }
 
-/* Returns whether the other side wins the other measure of the same script. */
-static bool has_a_price(const struct advice *a, const struct advice_row *won)
+/* Returns the words before item i of a list. */
+static const char *joint(uint32_t i, uint32_t count, const char *last)
 {
-    for (const struct advice_row *row = a->rows; row < a->end; row++) {
-        if (row->situation.script == won->situation.script && row->wins[1 - a->side]) {
-            return true;
+    if (i == 0) {
+        return "";
+    }
+    return i + 1 == count ? last : ", ";
+}
+
+static void put_gain(const struct advice_row *row, uint32_t side, struct buf *out)
+{
+    if (row->situation.measure == MEASURE_PAUSE) {
+        text_add(out, "shorter pauses");
+    } else if (row->situation.measure == MEASURE_MAJORITY_FAILED) {
+        text_add(out, "fewer failed calls");
+    } else if (row->situation.measure == MEASURE_MAJORITY_PUT) {
+        text_add(out, "faster puts");
+    } else {
+        text_add(out, "%.1f times as many answered calls", row->means[side] / row->means[1 - side]);
+    }
+}
+
+/* At a fixed rate of calls, more answers only repeat that fewer calls failed. */
+static bool is_named(const struct advice_row *row, uint32_t side, uint32_t others)
+{
+    bool repeats = row->situation.measure == MEASURE_THROUGHPUT && others > 0 &&
+                   row->means[side] < 2 * row->means[1 - side];
+    return advice_wins(row, side) && !repeats;
+}
+
+/* `hasty` is the result with a short election timeout, or NULL. */
+static void describe(const struct advice_row *rows, uint32_t count, uint32_t side,
+                     const struct advice_row *hasty, char gains[GAINS_SIZE])
+{
+    const struct advice_row *won[SITUATION_MEASURES];
+    uint32_t wins = 0;
+    struct buf text;
+    ASSERT(count <= SITUATION_MEASURES);
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_named(&rows[i], side, wins)) {
+            won[wins++] = &rows[i];
         }
     }
-    return false;
+    buf_init(&text, GAINS_SIZE - 1);
+    for (uint32_t i = 0; i < wins; i++) {
+        text_add(&text, "%s", joint(i, wins, " and "));
+        put_gain(won[i], side, &text);
+    }
+    bool outlasts_election = wins > 0 && won[0]->situation.kind == SITUATION_ELECTION &&
+                             won[0]->situation.measure == MEASURE_PAUSE;
+    if (outlasts_election && hasty != NULL && !advice_wins(hasty, side)) {
+        text_add(&text, " (unless the election timeout is 150 ms)");
+    }
+    (void) snprintf(gains, GAINS_SIZE, "%.*s", (int) text.size,
+                    text.size > 0 ? (const char *) text.data : "");
+    buf_release(&text);
 }
 
-static double ratio(const struct advice_row *row, uint32_t side)
+/* Judges the rows of one script. */
+static void find(const struct advice_row *rows, uint32_t count, const struct advice_row *hasty,
+                 struct finding *f)
 {
-    return row->means[side] / row->means[1 - side];
+    f->situation = &rows[0].situation;
+    for (uint32_t side = 0; side < SIDES; side++) {
+        describe(rows, count, side, hasty, f->gains[side]);
+    }
+    /* Even a lead that the trials do not prove is a reason to recommend neither side. */
+    for (uint32_t side = 0; side < SIDES; side++) {
+        for (uint32_t i = 0; i < count && f->gains[side][0] == '\0'; i++) {
+            if (advice_leads(&rows[i], side)) {
+                f->gains[1 - side][0] = '\0';
+            }
+        }
+    }
 }
 
-static const char *joint(const struct advice *a)
+static struct findings find_all(const struct advice_row *rows, uint32_t count)
 {
-    return a->out->size > a->start ? ", and for " : "";
+    struct findings all = {xcalloc(count + 1, sizeof *all.at), 0};
+    const struct advice_row *hasty = NULL;
+    for (uint32_t i = 0; i < count; i++) {
+        if (rows[i].situation.kind == SITUATION_SHORT_TIMEOUT && rows[i].judged) {
+            hasty = &rows[i];
+        }
+    }
+    for (uint32_t from = 0, to = 1; from < count; from = to++) {
+        const struct situation *first = &rows[from].situation;
+        while (to < count && rows[to].situation.script == first->script &&
+               rows[to].situation.noun == first->noun) {
+            to++;
+        }
+        if (first->noun != NULL) {
+            find(rows + from, to - from, hasty, &all.at[all.count++]);
+        }
+    }
+    return all;
 }
 
-/* Names the faults in which the side wins one measure. A win at a price names that price. The side
- * with the faster puts leaves such a fault out, because the other's sentence has both halves. */
-static void say_faults(const struct advice *a, bool down)
+static bool are_alike(const struct finding *a, const struct finding *b)
 {
-    const struct advice_row *hasty = find(a, SITUATION_SHORT_TIMEOUT);
-    bool faster = find(a, SITUATION_HEALTHY)->wins[a->side];
-    bool slower = find(a, SITUATION_HEALTHY)->wins[1 - a->side]; /* That has been said. */
-    bool first = true;
-    for (const struct advice_row *row = a->rows; row < a->end; row++) {
-        if (row->situation.noun == NULL || is_down(row) != down || !row->wins[a->side] ||
-            (faster && (!down || has_a_price(a, row)))) {
+    return strcmp(a->gains[0], b->gains[0]) == 0 && strcmp(a->gains[1], b->gains[1]) == 0;
+}
+
+/* Names the scripts whose findings are like this one, and marks them as said. */
+static void put_scripts(struct findings all, const struct finding *like, bool begins_sentence,
+                        struct buf *out)
+{
+    static const char *const prepositions[2][2] = {{"with", "With"}, {"in", "In"}};
+    bool own = like->situation->kind == SITUATION_OWN;
+    const char *quote = own ? "\"" : "";
+    uint32_t count = 0;
+    uint32_t said = 0;
+    for (const struct finding *f = all.at; f < all.at + all.count; f++) {
+        count += are_alike(f, like);
+    }
+    text_add(out, "%s ", prepositions[own][begins_sentence]);
+    for (struct finding *f = all.at; f < all.at + all.count; f++) {
+        if (are_alike(f, like)) {
+            text_add(out, "%s%s%.100s%s", joint(said++, count, " or "), quote, f->situation->noun,
+                     quote);
+            f->said = true;
+        }
+    }
+}
+
+static void recommend(struct findings all, uint32_t side, const char *const titles[SIDES],
+                      struct buf *out)
+{
+    bool begun = false;
+    for (const struct finding *f = all.at; f < all.at + all.count; f++) {
+        if (f->said || f->gains[side][0] == '\0' || f->gains[1 - side][0] != '\0') {
             continue;
         }
-        if (first) {
-            text_add(a->out, "%s%s with ", joint(a), down ? "less downtime" : "faster puts");
+        if (begun) {
+            text_add(out, ", and");
+        } else {
+            text_add(out, "%sChoose %s over %s", out->size > 0 ? " " : "", titles[side],
+                     titles[1 - side]);
         }
-        text_add(a->out, "%s%s", first ? "" : " or ", row->situation.noun);
-        first = false;
-        if (has_a_price(a, row) && !(down && slower)) {
-            text_add(a->out, " (but %s)", down ? "slower puts" : "more downtime");
-        }
-        if (down && row->situation.kind == SITUATION_ELECTION && hasty->judged) {
-            text_add(a->out, " (%s a 150 ms election timeout)",
-                     hasty->wins[a->side] ? "even at" : "no clear gain at");
-        }
+        begun = true;
+        text_add(out, " for %s ", f->gains[side]);
+        put_scripts(all, f, false, out);
     }
+    text_add(out, "%s", begun ? "." : "");
 }
 
-void advice_reasons(uint32_t side, const struct advice_row *rows, uint32_t count, struct buf *out)
+void advice_text(const struct advice_row *rows, uint32_t count, const char *const titles[2],
+                 struct buf *out)
 {
-    const struct advice a = {rows, rows + count, side, out, out->size};
-    const struct advice_row *busy = find(&a, SITUATION_BUSY);
-    const struct advice_row *healthy = find(&a, SITUATION_HEALTHY);
-    const struct advice_row *direct = find(&a, SITUATION_AT_LEADER);
-    if (busy->wins[side]) {
-        text_add(out, "%.1f times the throughput", ratio(busy, side));
-    }
-    if (healthy->wins[side]) {
-        text_add(out, "%sputs %.1f times as fast", busy->wins[side] ? " and " : "",
-                 ratio(healthy, 1 - side));
-        if (direct->judged) {
-            text_add(out, " (%.1f if clients call the leader)", ratio(direct, 1 - side));
+    const struct findings all = find_all(rows, count);
+    recommend(all, 1, titles, out);
+    recommend(all, 0, titles, out);
+    for (const struct finding *f = all.at; f < all.at + all.count; f++) {
+        if (!f->said && f->gains[0][0] != '\0' && f->gains[1][0] != '\0') {
+            text_add(out, "%s", out->size > 0 ? " " : "");
+            put_scripts(all, f, true, out);
+            text_add(out, ", %s has %s, but %s has %s.", titles[0], f->gains[0], titles[1],
+                     f->gains[1]);
         }
     }
-    say_faults(&a, true);
-    say_faults(&a, false);
+    free(all.at);
 }

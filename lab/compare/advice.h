@@ -1,23 +1,37 @@
 /*
- * advice.h - puts into a sentence what one engine does better than another in the standard
- * situations, and what that depends on.
+ * advice.h - puts into sentences when to choose which of two engines.
+ *
+ * All measures of a script are judged together. An engine is recommended for a script only if it
+ * wins a measure there, and the other engine leads in none. If each wins a measure, the advice
+ * names both and recommends neither.
  */
 #ifndef SYNOD_LAB_COMPARE_ADVICE_H
 #define SYNOD_LAB_COMPARE_ADVICE_H
 
 #include "lab/compare/situation.h"
 
-enum { ADVICE_PERCENT = 10 }; /* A smaller difference is no reason to choose an engine. */
+/* Smaller differences are no reason to choose an engine. Probes cannot resolve a shorter pause. */
+enum { ADVICE_PERCENT = 10, ADVICE_PAUSE_US = 50000, ADVICE_FAILED_POINTS = 1 };
 
 /* How two engines, the sides 0 and 1, did in a situation. */
 struct advice_row {
     struct situation situation;
     bool judged; /* If it is false, the rest is zero. */
     double means[2];
-    bool wins[2]; /* The side is shown to be better, by ADVICE_PERCENT or more. */
+    bool shown; /* The confidence interval of the difference excludes zero. */
 };
 
-/* Adds the words that complete "Choose this side for", or nothing if it wins nowhere. */
-void advice_reasons(uint32_t side, const struct advice_row *rows, uint32_t count, struct buf *out);
+/* Returns whether a side's mean is better by a margin that matters. */
+bool advice_leads(const struct advice_row *row, uint32_t side);
+
+static inline bool advice_wins(const struct advice_row *row, uint32_t side)
+{
+    return row->shown && advice_leads(row, side);
+}
+
+/* Adds the sentences, or nothing if neither side wins anything. The rows with a noun count, and
+ * those of one script must be neighbours. */
+void advice_text(const struct advice_row *rows, uint32_t count, const char *const titles[2],
+                 struct buf *out);
 
 #endif

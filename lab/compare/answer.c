@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/text/text.h"
+#include "lab/compare/screen.h"
 #include "lab/scenario/classic.h"
 
 enum { TEXT_MAX = 1 << 17, SCREEN_COLUMNS = 80 };
@@ -114,25 +115,11 @@ static void say_passed(const struct comparison *c, struct buf *out)
     table_number(s.checked, checked);
     if (c->wrong > 0 || c->stopped || s.checked == 0 || s.lost > 0) {
         say_safety(c, out);
+    } else if (s.checked == 1) {
+        text_add(out, "The run passed: no lost write or stale read.");
     } else {
         text_add(out, "All %s runs passed: no lost write or stale read.", checked);
     }
-}
-
-/* Says whether the faults of the summary have met their whole load. */
-static void say_unsent(const struct comparison *c, struct buf *out)
-{
-    struct situation list[SITUATIONS_MAX];
-    uint32_t count = situation_list(c->options, list);
-    double unsent = 0;
-    for (const struct situation *s = list; s < list + count && s->kind <= SITUATION_ELECTION; s++) {
-        bool first = s == list || s[-1].script != s->script;
-        for (uint32_t e = 0; e < c->options->engines_count && first; e++) {
-            const struct compare_cell *cell = compare_cell(c, s->script, e);
-            unsent += fmax(compare_mean(c, cell, MEASURE_UNSENT) * cell->count, 0);
-        }
-    }
-    text_add(out, " Calls with no free client: %.0f.", unsent);
 }
 
 /* ---- How to read the numbers ---- */
@@ -140,15 +127,16 @@ static void say_unsent(const struct comparison *c, struct buf *out)
 enum note { NOTE_STRANDED, NOTE_STICKY_STRANDED, NOTE_PROBED, NOTE_ESTIMATED, NOTES };
 
 static const char *const NOTE_TEXTS[NOTES] = {
-    [NOTE_STRANDED] = "clients spent most of a fault waiting at an unreachable node, so throughput "
-                      "and latency show their choice of nodes. With `sticky on` in the line "
-                      "`clients`, they stay at a node that works.",
+    [NOTE_STRANDED] = "clients spent most of a fault waiting at an unreachable node, so few calls "
+                      "reached the others. `sticky on` in the line `clients` moves them on, but "
+                      "can hide that node's stale reads, or that it never recovers.",
     [NOTE_STICKY_STRANDED] = "sticky clients spent most of a fault waiting at an unreachable node. "
-                             "With a shorter `timeout`, they leave it sooner.",
+                             "A shorter `timeout` moves them on, but can hide that node's stale "
+                             "reads, or that it never recovers.",
     [NOTE_PROBED] = "probes ran beside the clients, and may have affected latency and the costs "
                     "per operation.",
-    [NOTE_ESTIMATED] = "the downtime is an estimate from the clients' calls. `probes on` in the "
-                       "line `clients` measures it.",
+    [NOTE_ESTIMATED] = "no probes measured the pauses, and the downtime is an estimate. `probes "
+                       "on` in the line `clients` measures both.",
 };
 
 static bool note_applies(const struct comparison *c, uint32_t script, enum note note)
@@ -192,9 +180,9 @@ static void set_mean(const struct comparison *c, const struct situation *s, uint
     }
     double value = compare_mean(c, cell, s->measure);
     experiment_text(&c->e, &mean, value, text);
-    const char *star = t->columns[column].group != NULL ? "*" : "* "; /* The summary is tight. */
-    struct table_cell *to = table_set(t, column, "%s%s%s", signs[engine] != 0 ? star : "", text,
-                                      cell->missed > 0 ? " (missed)" : "");
+    struct table_cell *to =
+        table_set(t, column, "%s%s%s%s", screen_mark(signs[engine]), signs[engine] != 0 ? " " : "",
+                  text, cell->missed > 0 ? " (missed)" : "");
     to->value = value;
     if (cell->missed > 0) {
         to->tone = TONE_BAD;
@@ -208,16 +196,14 @@ static void make_table(const struct comparison *c, const struct ranking *r, cons
                        enum situation_kind from, struct table *t)
 {
     const struct compare_options *o = c->options;
-    struct situation situations[SITUATIONS_MAX];
-    uint32_t count = situation_list(o, situations);
     table_init(t, title);
     table_column(t, "situation", false);
     table_column(t, "measure", false);
     for (uint32_t e = 0; e < o->engines_count; e++) {
         table_column(t, ranking_title(o->engines[e]), true);
     }
-    for (uint32_t i = 0; i < count; i++) {
-        const struct situation *s = &situations[i];
+    for (uint32_t i = 0; i < r->situations_count; i++) {
+        const struct situation *s = &r->situations[i];
         if (s->kind < from) {
             continue;
         }
@@ -228,52 +214,32 @@ static void make_table(const struct comparison *c, const struct ranking *r, cons
             set_mean(c, s, e, r->signs[i], t, 2 + e);
         }
     }
-    const char *except = o->named ? "" : ", except for throughput";
     if (r->judges) {
-        table_note(t,
-                   "Means of %u trials; lower is better%s. * differs from %s (95 %% confidence).",
-                   o->run.trials, except, ranking_title(o->engines[r->reference]));
+        table_note(t, "Means of %u trials. " SCREEN_MARKS_TEXT, o->run.trials,
+                   ranking_title(o->engines[r->reference]));
     } else {
-        table_note(t, "Lower is better%s. %.*s", except, (int) r->method.size,
-                   (const char *) r->method.data);
+        table_note(t, "%.*s", (int) r->method.size, (const char *) r->method.data);
     }
 }
 
-/* Has a row for each standard script, with the downtime and the puts of each engine. */
-static void make_summary(const struct comparison *c, const struct ranking *r, struct table *t)
+/* Says what the busy writers got, if they have run. */
+static void say_throughput(const struct ranking *r, struct buf *out)
 {
-    const struct compare_options *o = c->options;
-    struct situation list[SITUATIONS_MAX];
-    uint32_t count = situation_list(o, list);
-    const struct scenario *load = &o->scripts[list[0].script].scenario;
-    char title[2 * SCREEN_COLUMNS];
-    char rate[TABLE_NUMBER_MAX];
-    table_number(load->rate, rate);
-    (void) snprintf(title, sizeof title, "%s, %u %s nodes, faults at %s calls/s, mean of %u %s",
-                    o->classic ? "Classic engines" : "Synod's engines", load->nodes,
-                    o->run.real ? "real" : "simulated", rate, o->run.trials, runs(o->run.trials));
-    table_init(t, title);
-    table_column(t, "situation", false);
-    for (uint32_t i = 0; i < 2 * o->engines_count; i++) {
-        table_column(t, i % 2 == 0 ? "downtime" : "puts", true);
-        t->columns[1 + i].group = ranking_title(o->engines[i / 2]);
-    }
-    for (uint32_t i = 0; i < count && list[i].kind <= SITUATION_REGIONS; i++) {
-        const struct situation *s = &list[i];
-        if (i == 0 || s[-1].script != s->script) {
-            table_row(t);
-            table_set(t, 0, "%s", s->title)->link = o->scripts[s->script].name;
-        }
-        for (uint32_t e = 0; e < o->engines_count; e++) {
-            set_mean(c, s, e, r->signs[i], t, (2 * e) + (s->measure == MEASURE_DOWN ? 1 : 2));
+    const struct comparison *c = r->comparison;
+    for (const struct situation *s = r->situations; s < r->situations + r->situations_count; s++) {
+        for (uint32_t e = 0; e < c->options->engines_count && s->kind == SITUATION_BUSY; e++) {
+            const struct compare_cell *cell = compare_cell(c, s->script, e);
+            const char *obstacle = ranking_obstacle(c, cell).word;
+            char rate[TABLE_NUMBER_MAX];
+            table_number(round(compare_mean(c, cell, s->measure)), rate);
+            if (e == 0) {
+                text_add(out, "Puts/s of %s:", s->title);
+            }
+            text_add(out, " %s %s%s", ranking_title(cell->engine),
+                     obstacle != NULL ? obstacle : rate,
+                     e + 1 < c->options->engines_count ? "," : ".");
         }
     }
-    table_note(t,
-               "Downtime: pauses over 0.1 s. Puts: median latency during the fault. Node 1 stands "
-               "in for the leader of Basic Paxos.%s%s%s",
-               r->judges ? " * differs from " : "",
-               r->judges ? ranking_title(o->engines[r->reference]) : "",
-               r->judges ? " (95 % confidence)." : "");
 }
 
 static void say_advice(const struct ranking *r, struct buf *out)
@@ -296,64 +262,57 @@ static void print_paragraph(struct bytes text, FILE *out, uint32_t width)
     table_release(&t);
 }
 
-static void print_summary(const struct comparison *c, const struct ranking *r, FILE *out,
-                          uint32_t width, bool colour)
+/* Prints a table and an empty line, and releases the table. */
+static void print_table(struct table *t, FILE *out, uint32_t width, bool colour)
 {
-    struct buf text;
-    struct table t;
-    if (!c->options->brief) {
-        make_table(c, r, "Other situations, each at its own load", SITUATION_AT_LEADER, &t);
-        table_text(&t, out, width, colour);
-        table_release(&t);
-        (void) fputc('\n', out);
-    }
-    width = c->options->engines_count <= 3 ? (uint32_t) u64_min(width, SCREEN_COLUMNS) : width;
-    make_summary(c, r, &t);
-    table_text(&t, out, width, colour);
-    table_release(&t);
+    table_text(t, out, width, colour);
+    table_release(t);
     (void) fputc('\n', out);
-    buf_init(&text, TEXT_MAX);
-    say_advice(r, &text);
-    for (size_t from = 0, to = 1; to <= text.size; to++) { /* Each sentence begins a line. */
+}
+
+/* Each sentence begins a line. */
+static void print_sentences(struct bytes text, FILE *out, uint32_t width)
+{
+    for (size_t from = 0, to = 1; to <= text.size; to++) {
         if (to == text.size || (text.data[to - 1] == '.' && text.data[to] == ' ')) {
             print_paragraph(bytes_of(text.data + from, to - from), out, width);
             from = to;
         }
     }
-    buf_clear(&text);
-    say_passed(c, &text);
-    say_unsent(c, &text);
-    print_paragraph(buf_bytes(&text), out, width);
-    buf_release(&text);
 }
 
 void answer_text(const struct comparison *c, const struct ranking *r, FILE *out, uint32_t width,
                  bool colour)
 {
+    bool standard = situation_is_standard(c->options);
     struct buf text;
     struct table t;
-    if (situation_is_standard(c->options)) {
-        print_summary(c, r, out, width, colour);
-        return;
+    if (standard && !c->options->brief) {
+        make_table(c, r, "Other situations, each at its own load", SITUATION_SHORT_TIMEOUT, &t);
+        print_table(&t, out, width, colour);
+    }
+    width = c->options->engines_count <= 3 ? (uint32_t) u64_min(width, SCREEN_COLUMNS) : width;
+    screen_faults(r, &t);
+    print_table(&t, out, width, colour);
+    if (standard) {
+        screen_costs(c, &t);
+        print_table(&t, out, width, colour);
     }
     buf_init(&text, TEXT_MAX);
-    for (enum note note = 0; note < NOTES; note++) {
+    say_throughput(r, &text);
+    print_paragraph(buf_bytes(&text), out, width);
+    for (enum note note = 0; note < NOTES && !standard; note++) {
         if (say_note(c, note, &text)) {
             print_paragraph(buf_bytes(&text), out, width);
         }
     }
     buf_clear(&text);
-    say_safety(c, &text);
+    say_advice(r, &text);
+    print_sentences(buf_bytes(&text), out, width);
+    buf_clear(&text);
+    say_passed(c, &text);
     print_paragraph(buf_bytes(&text), out, width);
     buf_release(&text);
-    (void) fputc('\n', out);
-    make_table(c, r, NULL, SITUATION_HEALTHY, &t);
-    table_text(&t, out, width, colour);
-    table_release(&t);
-    for (uint32_t i = 0; i < r->matches_count && r->judges; i++) {
-        (void) fputs(i == 0 ? "\n" : "", out);
-        print_paragraph(bytes_str(r->matches[i].note), out, width);
-    }
 }
 
 /* ---- The pictures ---- */
@@ -444,20 +403,28 @@ void answer_json(const struct comparison *c, const struct ranking *r, struct jso
         }
     }
     json_end_array(j);
+    screen_faults(r, &t);
+    table_json(&t, j, "summary");
+    table_release(&t);
+    screen_tails(r, &t);
+    table_json(&t, j, "tails");
+    table_release(&t);
     if (situation_is_standard(c->options)) {
-        make_summary(c, r, &t);
-        table_json(&t, j, "summary");
+        screen_costs(c, &t);
+        table_json(&t, j, "costs");
         table_release(&t);
-        buf_clear(&text);
-        say_advice(r, &text);
-        json_text(j, "advice", buf_bytes(&text));
-        buf_clear(&text);
-        say_passed(c, &text);
-        say_unsent(c, &text);
-        json_text(j, "passed", buf_bytes(&text));
     }
+    buf_clear(&text);
+    say_throughput(r, &text);
+    json_text(j, "throughput", buf_bytes(&text));
+    buf_clear(&text);
+    say_advice(r, &text);
+    json_text(j, "advice", buf_bytes(&text));
+    buf_clear(&text);
+    say_passed(c, &text);
+    json_text(j, "passed", buf_bytes(&text));
     buf_release(&text);
-    make_table(c, r, "All engines", SITUATION_HEALTHY, &t);
+    make_table(c, r, "All engines", SITUATION_PLAIN, &t);
     table_json(&t, j, "table");
     table_release(&t);
     if (!c->options->named || c->options->classic) {

@@ -11,6 +11,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/text/shell.h"
+#include "lab/compare/cost_run.h"
+#include "lab/compare/situation.h"
 
 /* ---- Trials ---- */
 
@@ -126,7 +128,7 @@ static void count_trial(struct compare_cell *cell, const struct measured *m)
     }
 }
 
-static void survey(const struct comparison *c, struct compare_cell *cell)
+static void survey(struct comparison *c, struct compare_cell *cell)
 {
     const struct scenario *scenario = &cell->script->scenario;
     const struct input input = {c->options, cell->script, cell->engine};
@@ -146,6 +148,8 @@ static void survey(const struct comparison *c, struct compare_cell *cell)
             cell->broken++;
         } else {
             count_trial(cell, m);
+            c->runs++;
+            c->overloaded += m->overloaded;
         }
         if (!outcome_is_expected(scenario, m->outcome, m->property)) {
             cell->wrong++;
@@ -154,6 +158,25 @@ static void survey(const struct comparison *c, struct compare_cell *cell)
             }
         }
     }
+}
+
+/* The counts of a put do not depend on the seed or the world, so one simulated run gives them. */
+static int count_costs(struct comparison *c)
+{
+    const struct compare_options *o = c->options;
+    c->cost_options = (struct experiment_options) {.seed = 1, .workers = o->run.workers, .chunk = 1};
+    experiment_init(&c->costs, &cost_kind, &c->cost_options);
+    for (uint32_t e = 0; e < o->engines_count; e++) {
+        const struct engine_ops *engine = o->engines[e];
+        for (const struct situation_put *put = situation_puts;
+             put->title != NULL && engine != &etcd_engine; put++) {
+            const struct cost cost = {.engine = engine,
+                                      .nodes = put->nodes,
+                                      .leader = put->at_leader && engine_has_leader(engine)};
+            experiment_add(&c->costs, &cost, 1, engine_name(engine), "%s", put->title);
+        }
+    }
+    return c->costs.count > 0 ? experiment_run(&c->costs) : OK;
 }
 
 int compare_run(struct comparison *c, const struct compare_options *o, struct buf *error)
@@ -173,7 +196,10 @@ int compare_run(struct comparison *c, const struct compare_options *o, struct bu
         experiment_add(&c->e, &input, o->run.trials, engine_name(input.engine), "%s",
                        input.script->name);
     }
-    int err = experiment_run(&c->e);
+    int err = situation_is_standard(o) ? count_costs(c) : OK;
+    if (err == OK) {
+        err = experiment_run(&c->e);
+    }
     if (err == ERR_LIMIT) {
         ERR_IGNORE(buf_printf(error,
                               "not enough memory for the results of %" PRIu64 " trials; ask for "
@@ -194,6 +220,9 @@ int compare_run(struct comparison *c, const struct compare_options *o, struct bu
 void compare_release(struct comparison *c)
 {
     experiment_release(&c->e);
+    if (c->costs.kind != NULL) {
+        experiment_release(&c->costs);
+    }
     free(c->cells);
     *c = (struct comparison){0};
 }

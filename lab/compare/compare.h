@@ -33,6 +33,7 @@ struct compare_options {
     uint32_t engines_count;
     bool named;    /* the user has named the scripts */
     bool brief;    /* only the standard situations are run */
+    bool details;  /* the text has every measure of every script */
     bool classic;  /* the scripts are those of classic.h, and may miss their `expect` lines */
     bool seed_set; /* else each script has its own */
     bool netns;    /* real: links by network namespaces */
@@ -63,11 +64,14 @@ struct compare_cell {
 struct comparison {
     const struct compare_options *options;
     struct experiment e;        /* measures are those of measure.h */
+    struct experiment costs;    /* of situation_puts; empty without the standard situations */
+    struct experiment_options cost_options;
     struct compare_cell *cells; /* scripts * engines */
     bool stopped;               /* progress said so: there may be fewer trials */
     uint32_t wrong;             /* cells that did not come out as their script expects */
     uint32_t voids;             /* those of them in which only void trials are wrong */
     uint32_t skipped;           /* cells none of whose trials was run */
+    uint32_t runs, overloaded;  /* the trials that are done, and those that overload.h names */
 };
 
 /* Runs all trials. Options and what they point to are borrowed until release, which must follow in

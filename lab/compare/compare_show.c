@@ -1,6 +1,6 @@
 /*
- * compare_show.c - a comparison in the terminal: which engine wins, a table of all scripts, then
- * each script, and the answer. compare.js shows the same in a page.
+ * compare_show.c - a comparison in the terminal: what went wrong, and the answer. With --details,
+ * it begins with which engine wins and a table for each script. compare.js shows all in a page.
  */
 #include <math.h>
 #include <stdlib.h>
@@ -251,15 +251,18 @@ static void print_reds(const struct comparison *c, FILE *out)
     }
 }
 
-/* The answer has only a word for these cells. Skipped ones were announced. */
-static void print_incomplete(const struct comparison *c, FILE *out)
+/* The answer has at most a word for the cells that are not simply green. A comparison of all
+ * scripts has too many of them, and an interrupted one says so at its end. */
+static void print_verdicts(const struct comparison *c, FILE *out)
 {
-    for (uint32_t i = 0; i < c->options->scripts_count * c->options->engines_count; i++) {
+    const struct compare_options *o = c->options;
+    bool listed = !c->stopped && (o->brief || !situation_is_standard(o));
+    for (uint32_t i = 0; i < o->scripts_count * o->engines_count && listed; i++) {
         const struct compare_cell *cell = &c->cells[i];
         char verdict[COMPARE_VERDICT_MAX];
         uint8_t tone;
         compare_verdict(cell, verdict, &tone);
-        if (!c->stopped && tone == TONE_WARN && c->options->brief) {
+        if (tone != TONE_GOOD || cell->script->scenario.expect_red) {
             (void) fprintf(out, "%s on %s: %s\n", cell->script->name, engine_name(cell->engine),
                            verdict);
         }
@@ -302,11 +305,11 @@ void compare_text(const struct comparison *c, FILE *out, uint32_t width, bool co
 {
     struct ranking ranking;
     ranking_init(&ranking, c);
-    if (situation_is_standard(c->options)) {
-        print_incomplete(c, out);
-    } else {
+    if (c->options->details) {
         ranking_text(&ranking, out, width, colour);
         print_scripts(c, out, width, colour);
+    } else {
+        print_verdicts(c, out);
     }
     print_reds(c, out);
     (void) fputc('\n', out);

@@ -15,13 +15,8 @@
 enum { TEXT_MAX = 1 << 14, PHRASE_MAX = 384, SIDES = 2 };
 enum { COLUMN_SITUATION, COLUMN_MEASURE, COLUMN_VERDICT, COLUMN_MEANS, COLUMN_INTERVAL = 5 };
 
-/* The advice on named scripts gives an engine's largest advantages. */
-enum { REASONS_MAX = 3 };
-
-struct reason {
-    double share; /* the difference divided by the larger mean; 0 if the place is unused */
-    char text[PHRASE_MAX];
-};
+/* The machine counts as busy if this share of the trials was overloaded. */
+enum { BUSY_PERCENT = 10 };
 
 /* A table while it is filled. */
 struct match {
@@ -30,9 +25,8 @@ struct match {
     struct table *table;
     uint32_t engines[SIDES]; /* indexes into the engines of the options */
     const char *titles[SIDES];
-    uint32_t comparisons;                      /* in all matches */
-    uint32_t judged;                           /* rows that have an interval */
-    struct reason reasons[SIDES][REASONS_MAX]; /* the largest share first */
+    uint32_t comparisons; /* in all matches */
+    uint32_t judged;      /* rows that have an interval */
     struct advice_row rows[SITUATIONS_MAX];
 };
 
@@ -140,26 +134,17 @@ static void set_interval(struct match *m, const struct situation *s, const struc
         ->value = p->high - p->difference;
 }
 
-static void note_win(struct match *m, const struct situation *s, const struct stats_paired *p,
-                     uint32_t winner, char means[SIDES][TABLE_NUMBER_MAX])
+static void note_result(struct match *m, const struct situation *s, const struct stats_paired *p)
 {
-    struct reason reason = {.share = fabs(p->difference) / fmax(p->mean_a, p->mean_b)};
-    m->ranking->signs[m->table->rows - 1][m->engines[0]] = winner == 0 ? -1 : 1;
-    if (reason.share * 100 < ADVICE_PERCENT) {
-        return;
-    }
-    m->rows[m->table->rows - 1].wins[winner] = true;
-    (void) snprintf(reason.text, PHRASE_MAX, "%s %s in \"%.100s\" (%s against %s)",
-                    s->measure == MEASURE_THROUGHPUT ? "higher" : "lower",
-                    compare_measure_title(m->c, s->script, s->measure), s->title, means[winner],
-                    means[1 - winner]);
-    for (uint32_t i = 0; i < REASONS_MAX; i++) {
-        if (reason.share > m->reasons[winner][i].share) {
-            const struct reason displaced = m->reasons[winner][i];
-            m->reasons[winner][i] = reason;
-            reason = displaced;
-        }
-    }
+    const struct engine_ops *const *engines = m->c->options->engines;
+    bool by_setting = s->kind == SITUATION_SLOW_LEADER &&
+                      engine_has_leader(engines[m->engines[0]]) &&
+                      engine_has_leader(engines[m->engines[1]]);
+    struct advice_row *row = &m->rows[m->table->rows - 1];
+    *row = (struct advice_row) {*s, true, {p->mean_a, p->mean_b}, p->shown && !by_setting};
+    m->ranking->signs[m->table->rows - 1][m->engines[0]] =
+        (int8_t) (advice_wins(row, 1) - advice_wins(row, 0));
+    m->judged++;
 }
 
 static void set_numbers(struct match *m, const struct situation *s, const struct stats_paired *p)
@@ -182,9 +167,7 @@ static void set_numbers(struct match *m, const struct situation *s, const struct
         return;
     }
     set_interval(m, s, p);
-    m->judged++;
-    m->rows[m->table->rows - 1] =
-        (struct advice_row) {.situation = *s, .judged = true, .means = {p->mean_a, p->mean_b}};
+    note_result(m, s, p);
     if (!p->shown) {
         (void) table_set(m->table, COLUMN_VERDICT, "no difference shown");
         return;
@@ -192,12 +175,11 @@ static void set_numbers(struct match *m, const struct situation *s, const struct
     uint32_t winner = (p->difference < 0) != (s->measure == MEASURE_THROUGHPUT) ? 0 : 1;
     value_text(m, s, p->difference, difference);
     (void) table_set(m->table, COLUMN_VERDICT, "%s wins by %s", m->titles[winner], difference);
-    note_win(m, s, p, winner, means);
 }
 
 static void add_row(struct match *m, const struct situation *s)
 {
-    const char *why = NULL;
+    const char *why = m->ranking->busy ? "the machine was busy" : NULL;
     m->rows[m->table->rows].situation = *s;
     table_row(m->table);
     table_set(m->table, COLUMN_SITUATION, "%s", s->title)->link =
@@ -220,51 +202,16 @@ static void add_row(struct match *m, const struct situation *s)
 
 /* ---- A match ---- */
 
-static void advise(const struct match *m, uint32_t side, struct buf *text)
-{
-    const struct reason *reasons = m->reasons[side];
-    bool standard = situation_is_standard(m->c->options);
-    struct buf why;
-    buf_init(&why, TEXT_MAX);
-    if (standard) {
-        advice_reasons(side, m->rows, m->table->rows, &why);
-    }
-    for (uint32_t i = 0; i < REASONS_MAX && reasons[i].share > 0 && !standard; i++) {
-        bool last = i + 1 == REASONS_MAX || reasons[i + 1].share == 0;
-        const char *joint = last ? " and " : ", ";
-        text_add(&why, "%s%s", i == 0 ? "" : joint, reasons[i].text);
-    }
-    if (why.size > 0) {
-        bool second = text->size > 0;
-        text_add(text, "%sChoose %s", second ? " " : "", m->titles[side]);
-        if (!standard || !second) {
-            text_add(text, " over %s", m->titles[1 - side]);
-        }
-        text_add(text, " for %.*s.", (int) why.size, (const char *) why.data);
-    }
-    buf_release(&why);
-}
-
 static void sum_up(const struct match *m)
 {
     struct buf text;
     buf_init(&text, TEXT_MAX);
-    advise(m, 1, &text);
-    advise(m, 0, &text);
+    advice_text(m->rows, m->table->rows, m->titles, &text);
     if (m->judged == 0) {
-        ERR_IGNORE(buf_printf(&text, "%s and %s cannot be ranked by these trials.", m->titles[0],
-                              m->titles[1]));
-    } else if (text.size == 0 && situation_is_standard(m->c->options)) {
-        text_add(&text, "The table shows no clear difference of %d %% between %s and %s.",
-                 ADVICE_PERCENT, m->titles[0], m->titles[1]);
+        text_add(&text, "%s and %s cannot be ranked by these trials.", m->titles[0], m->titles[1]);
     } else if (text.size == 0) {
-        ERR_IGNORE(buf_printf(&text,
-                              "These trials show no difference of %d %% or more between %s and %s.",
-                              ADVICE_PERCENT, m->titles[0], m->titles[1]));
-    }
-    if (m->judged > 0 && m->judged < m->table->rows) {
-        ERR_IGNORE(
-            buf_printf(&text, " %u of the rows cannot be judged.", m->table->rows - m->judged));
+        text_add(&text, "These trials give no reason to choose between %s and %s.", m->titles[0],
+                 m->titles[1]);
     }
     table_note(m->table, "%.*s", (int) text.size, (const char *) text.data);
     buf_release(&text);
@@ -274,9 +221,8 @@ static void add_match(struct ranking *r, const struct comparison *c, uint32_t fi
                       uint32_t second)
 {
     const struct compare_options *o = c->options;
-    struct situation situations[SITUATIONS_MAX];
     char title[PHRASE_MAX];
-    uint32_t count = situation_list(o, situations);
+    uint32_t count = r->situations_count;
     struct match m = {.c = c,
                       .ranking = r,
                       .table = &r->matches[r->matches_count++],
@@ -293,7 +239,7 @@ static void add_match(struct ranking *r, const struct comparison *c, uint32_t fi
     table_column(m.table, m.titles[1], true);
     table_column(m.table, "interval of the difference", true);
     for (uint32_t i = 0; i < count; i++) {
-        add_row(&m, &situations[i]);
+        add_row(&m, &r->situations[i]);
     }
     sum_up(&m);
 }
@@ -302,7 +248,12 @@ static void add_match(struct ranking *r, const struct comparison *c, uint32_t fi
 
 static void say_method(struct ranking *r, const struct compare_options *o)
 {
-    if (r->matches_count == 0) {
+    if (r->busy) {
+        text_add(&r->method,
+                 "The machine was busy: in %u of %u runs, the nodes were too slow for their load "
+                 "even before a fault. Try again when it is idle.",
+                 r->comparison->overloaded, r->comparison->runs);
+    } else if (r->matches_count == 0) {
         ERR_IGNORE(buf_printf(&r->method, "Only %s was run, so there is nothing to compare.",
                               engine_name(o->engines[0])));
     } else if (o->run.trials < STATS_PAIRS_MIN) {
@@ -326,9 +277,10 @@ static void rank(struct ranking *r, const struct comparison *c, uint32_t referen
 {
     const struct compare_options *o = c->options;
     uint32_t raft = find_engine(o, "raft", reference);
-    *r = (struct ranking) {.comparison = c,
-                           .reference = reference,
-                           .judges = o->engines_count > 1 && o->run.trials >= STATS_PAIRS_MIN};
+    *r = (struct ranking) {.comparison = c, .reference = reference};
+    r->busy = c->overloaded > 0 && 100 * c->overloaded >= BUSY_PERCENT * c->runs;
+    r->judges = o->engines_count > 1 && o->run.trials >= STATS_PAIRS_MIN && !r->busy;
+    r->situations_count = situation_list(o, r->situations);
     buf_init(&r->method, TEXT_MAX);
     if (raft != reference) {
         add_match(r, c, reference, raft);

@@ -17,8 +17,12 @@ struct ranking {
     uint32_t matches_count;                    /* one less than the engines */
     struct buf method;  /* a paragraph on how to read the tables, or on why there are none */
     uint32_t reference; /* an index into the engines */
-    bool judges;        /* there are enough engines and trials for a verdict */
-    /* By situation and engine: -1 if the engine beats the reference, 1 if it loses, or 0. */
+    bool busy;          /* real nodes were too slow for their load in many trials */
+    bool judges;        /* the engines, the trials and the machine allow a verdict */
+    struct situation situations[SITUATIONS_MAX];
+    uint32_t situations_count;
+    /* By situation and engine: -1 if the engine wins against the reference (advice_wins), 1 if it
+     * loses, or 0. */
     int8_t signs[SITUATIONS_MAX][COMPARE_ENGINES_MAX];
 };
 

@@ -12,37 +12,41 @@
 #define PICTURE "standard-leader-cut-off"
 #define OTHER_PICTURE "crash-and-partition"
 
+static const uint32_t ADVISED[SITUATION_MEASURES] = {MEASURE_PAUSE, MEASURE_MAJORITY_FAILED,
+                                                     MEASURE_MAJORITY_PUT, MEASURE_THROUGHPUT};
+
 /* Each row widens the intervals of all others. */
 static const struct row {
     const char *script;
     const char *title;
-    uint32_t measure; /* The kinds up to SITUATION_ELECTION also have their downtime. */
+    uint32_t measure; /* MEASURES stands for all of ADVISED. */
     enum situation_kind kind;
     const char *noun;
 } ROWS[] = {
-    {"standard-no-fault", "No fault", MEASURE_PUT_P50, SITUATION_HEALTHY, "no fault"},
-    {"standard-leader-killed", "Leader killed", MEASURE_FAULT_PUT, SITUATION_FAULT,
-     "a killed leader"},
-    {PICTURE, "Leader cut off", MEASURE_FAULT_PUT, SITUATION_ELECTION, "a cut-off leader"},
-    {"standard-follower-cut-off", "Follower cut off", MEASURE_FAULT_PUT, SITUATION_FAULT,
+    {"standard-no-fault", "No fault", MEASURES, SITUATION_PLAIN, "no fault"},
+    {"standard-leader-killed", "Leader killed", MEASURES, SITUATION_PLAIN, "a killed leader"},
+    {PICTURE, "Leader cut off", MEASURES, SITUATION_ELECTION, "a cut-off leader"},
+    {"standard-follower-cut-off", "Follower cut off", MEASURES, SITUATION_PLAIN,
      "a cut-off follower"},
-    {"standard-no-majority", "No majority for 2 s", MEASURE_DOWN, SITUATION_FAULT,
-     "a lost majority"},
-    {"standard-slow-node", "Leader slow for 10 s", MEASURE_FAULT_PUT, SITUATION_FAULT,
+    {"standard-no-majority", "No majority for 2 s", MEASURES, SITUATION_PLAIN, "a lost majority"},
+    {"standard-slow-node", "Leader 200 ms slower", MEASURES, SITUATION_SLOW_LEADER,
      "a slow leader"},
-    {"standard-packet-loss", "0.1 % packet loss", MEASURE_FAULT_PUT, SITUATION_FAULT,
-     "packet loss"},
-    {"busy-writers", "64 busy writers", MEASURE_THROUGHPUT, SITUATION_BUSY, NULL},
-    {"five-regions-fixed-leader", "Five regions", MEASURE_PUT_P50, SITUATION_REGIONS,
-     "five regions"},
-    {"standard-at-the-leader", "Clients call the leader", MEASURE_PUT_P50, SITUATION_AT_LEADER,
+    {"standard-packet-loss", "5 % packet loss", MEASURES, SITUATION_PLAIN, "packet loss"},
+    {"standard-two-of-five-killed", "2 of 5 nodes killed", MEASURES, SITUATION_PLAIN,
+     "2 of 5 killed"},
+    {"standard-two-of-five-cut-off", "2 of 5 nodes cut off", MEASURES, SITUATION_ELECTION,
+     "2 of 5 cut off"},
+    {"five-regions-fixed-leader", "5 nodes in 5 regions", MEASURES, SITUATION_PLAIN, "5 regions"},
+    {"busy-writers-long", "64 busy writers", MEASURE_THROUGHPUT, SITUATION_BUSY,
+     "64 busy writers"},
+    {"standard-short-timeout", "Cut off, 150 ms timeout", MEASURE_PAUSE, SITUATION_SHORT_TIMEOUT,
      NULL},
-    {"standard-short-timeout", "Cut off, 150 ms timeout", MEASURE_DOWN, SITUATION_SHORT_TIMEOUT,
-     NULL},
+    {"standard-at-the-leader", "Clients call the leader", MEASURE_PUT_P50, SITUATION_OTHER, NULL},
     {"no-faults", "No faults", MEASURE_PUT_P50, SITUATION_OTHER, NULL},
     {"no-faults", "No faults", MEASURE_MESSAGES, SITUATION_OTHER, NULL},
     {"no-faults", "No faults", MEASURE_PUT_P99, SITUATION_OTHER, NULL},
     {"no-faults", "No faults", MEASURE_GET_P50, SITUATION_OTHER, NULL},
+    {"busy-writers", "64 busy writers", MEASURE_PUT_P50, SITUATION_OTHER, NULL},
     {"busy-writers", "64 busy writers", MEASURE_PUT_P99, SITUATION_OTHER, NULL},
     {"power-loss-of-the-leader", "Leader loses power", MEASURE_DOWN, SITUATION_OTHER, NULL},
     {"power-loss-of-a-follower", "Busy follower loses power", MEASURE_DOWN, SITUATION_OTHER, NULL},
@@ -56,7 +60,11 @@ static const struct row {
     {"slow-disk-of-the-leader", "Disks are slow", MEASURE_PUT_P99, SITUATION_OTHER, NULL},
 };
 
-enum { BRIEF_LOADS = 3 }; /* These come before the load that has a row. */
+const struct situation_put situation_puts[] = {{"3 nodes, at leader", 3, true},
+                                               {"3 nodes, at follower", 3, false},
+                                               {"5 nodes, at leader", 5, true},
+                                               {0}};
+
 const char *const situation_loads[] = {"busy-writers-1",
                                        "busy-writers-4",
                                        "busy-writers-16",
@@ -67,9 +75,18 @@ const char *const situation_loads[] = {"busy-writers-1",
 const char *const situation_narrow_loads[] = {"narrow-links-16", "narrow-links-64",
                                               "narrow-links-256", "narrow-links-1024", NULL};
 
-static const char *script_of(const struct row *row, bool real)
+static bool is_wanted(const struct row *row, const struct compare_options *o)
 {
-    return real && row->kind == SITUATION_BUSY ? "busy-writers-long" : row->script;
+    switch (row->kind) {
+    case SITUATION_BUSY:
+        return o->run.real;
+    case SITUATION_SHORT_TIMEOUT: /* With fewer trials, there is no advice to qualify. */
+        return o->run.trials >= STATS_PAIRS_MIN;
+    case SITUATION_OTHER:
+        return !o->brief;
+    default:
+        return true;
+    }
 }
 
 uint32_t situation_find(const struct compare_options *o, const char *name)
@@ -95,14 +112,11 @@ bool situation_is_standard(const struct compare_options *o)
 uint32_t situation_scripts(const struct compare_options *o,
                            const char *ret_names[COMPARE_SCRIPTS_MAX])
 {
-    /* Real processes take real time, so they leave out what no advice will use. */
-    bool hurried = o->run.real && o->run.trials < STATS_PAIRS_MIN;
     uint32_t count = 0;
-    for (; ROWS[count].kind < (hurried ? SITUATION_AT_LEADER : SITUATION_OTHER); count++) {
-        ret_names[count] = script_of(&ROWS[count], o->run.real);
-    }
-    for (uint32_t i = 0; i < BRIEF_LOADS && !o->run.real; i++) {
-        ret_names[count++] = situation_loads[i];
+    for (const struct row *row = ROWS; row->kind != SITUATION_OTHER; row++) {
+        if (is_wanted(row, o)) {
+            ret_names[count++] = row->script;
+        }
     }
     return count;
 }
@@ -110,7 +124,7 @@ uint32_t situation_scripts(const struct compare_options *o,
 const char *situation_title(const struct compare_options *o, const struct compare_script *script)
 {
     for (size_t i = 0; i < ARRAY_SIZE(ROWS) && !o->named; i++) {
-        if (strcmp(script->name, script_of(&ROWS[i], o->run.real)) == 0) {
+        if (strcmp(script->name, ROWS[i].script) == 0) {
             return ROWS[i].title;
         }
     }
@@ -127,31 +141,52 @@ const char *situation_mark(const struct scenario_step *step)
     return scenario_step_note(step->kind);
 }
 
-uint32_t situation_list(const struct compare_options *o, struct situation ret_list[SITUATIONS_MAX])
+/* Writes a situation once for each measure of the advice, and returns how many those are. */
+static uint32_t list_advised(struct situation s, struct situation *ret_list)
+{
+    for (uint32_t i = 0; i < SITUATION_MEASURES; i++) {
+        s.measure = ADVISED[i];
+        ret_list[i] = s;
+    }
+    return SITUATION_MEASURES;
+}
+
+static uint32_t list_own(const struct compare_options *o, struct situation *ret_list)
 {
     uint32_t count = 0;
-    for (const struct row *row = ROWS; row < ROWS + ARRAY_SIZE(ROWS) && !o->named; row++) {
-        uint32_t s = situation_find(o, script_of(row, o->run.real));
-        if (s == o->scripts_count || (row->kind == SITUATION_OTHER && o->brief)) {
-            continue;
-        }
-        if (row->kind <= SITUATION_ELECTION && row->measure != MEASURE_DOWN) {
-            ret_list[count++] =
-                (struct situation) {row->title, s, MEASURE_DOWN, row->kind, row->noun};
-        }
-        ret_list[count++] = (struct situation) {row->title, s, row->measure, row->kind, row->noun};
-    }
-    if (count > 0) {
-        return count;
-    }
+    /* Programs that read the JSON rely on these rows coming first. */
     for (uint32_t s = 0; s < o->scripts_count; s++) {
         const struct compare_script *script = &o->scripts[s];
         bool puts = script->scenario.mix[SCENARIO_OP_PUT] > 0;
-        ret_list[count++] =
-            (struct situation) {script->name, s, MEASURE_DOWN, SITUATION_OTHER, NULL};
-        ret_list[count++] =
-            (struct situation) {script->name, s, puts ? MEASURE_PUT_P50 : MEASURE_LATENCY_P50,
-                                SITUATION_OTHER, NULL};
+        ret_list[count++] = (struct situation) {script->name, s, MEASURE_DOWN, SITUATION_OWN, NULL};
+        ret_list[count++] = (struct situation) {
+            script->name, s, puts ? MEASURE_PUT_P50 : MEASURE_LATENCY_P50, SITUATION_OWN, NULL};
+    }
+    for (uint32_t s = 0; s < o->scripts_count; s++) {
+        const char *name = o->scripts[s].name;
+        count += list_advised((struct situation) {name, s, MEASURES, SITUATION_OWN, name},
+                              ret_list + count);
+    }
+    return count;
+}
+
+uint32_t situation_list(const struct compare_options *o, struct situation ret_list[SITUATIONS_MAX])
+{
+    if (!situation_is_standard(o)) {
+        return list_own(o, ret_list);
+    }
+    uint32_t count = 0;
+    for (const struct row *row = ROWS; row < ROWS + ARRAY_SIZE(ROWS); row++) {
+        const struct situation s = {row->title, situation_find(o, row->script), row->measure,
+                                    row->kind, row->noun};
+        if (s.script == o->scripts_count || !is_wanted(row, o)) {
+            continue;
+        }
+        if (row->measure == MEASURES) {
+            count += list_advised(s, ret_list + count);
+        } else {
+            ret_list[count++] = s;
+        }
     }
     return count;
 }

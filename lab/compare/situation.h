@@ -10,21 +10,32 @@
 
 #include "lab/compare/compare.h"
 
-enum { SITUATIONS_MAX = 2 * COMPARE_SCRIPTS_MAX };
+/* The advice judges a script by its pause, its failed calls, its puts and its answered calls. A
+ * user's script also has its downtime and its latency in the whole run. */
+enum { SITUATION_MEASURES = 4, SITUATIONS_MAX = (SITUATION_MEASURES + 2) * COMPARE_SCRIPTS_MAX };
+
+/* The puts whose costs the standard screen counts. An entry without a title ends them. */
+struct situation_put {
+    const char *title;
+    uint32_t nodes;
+    bool at_leader;
+};
+extern const struct situation_put situation_puts[];
 
 /* The scripts of the pictures of latency against throughput, by rising load. NULL ends each. */
 extern const char *const situation_loads[];
 extern const char *const situation_narrow_loads[];
 
 enum situation_kind {
-    SITUATION_HEALTHY, /* The first five make the summary's table. */
-    SITUATION_FAULT,
-    SITUATION_ELECTION, /* a fault whose downtime depends on the election timeout */
-    SITUATION_BUSY,
-    SITUATION_REGIONS,
-    SITUATION_AT_LEADER,     /* qualifies the advice on SITUATION_HEALTHY */
-    SITUATION_SHORT_TIMEOUT, /* qualifies the advice on SITUATION_ELECTION */
-    SITUATION_OTHER,         /* is left out by --situations */
+    SITUATION_PLAIN,    /* The first three kinds are the rows of the standard screen. */
+    SITUATION_ELECTION, /* The pause depends on the election timeout. */
+    /* Engines with a leader differ here only by our setting inflight_max, which is left out of the
+     * marks and the advice. */
+    SITUATION_SLOW_LEADER,
+    SITUATION_BUSY,          /* Throughput means something only on real processes. */
+    SITUATION_SHORT_TIMEOUT, /* This qualifies the advice on SITUATION_ELECTION. */
+    SITUATION_OTHER,         /* This is left out by --situations. */
+    SITUATION_OWN,           /* The user has chosen the script. */
 };
 
 struct situation {
@@ -32,7 +43,7 @@ struct situation {
     uint32_t script;   /* an index into the scripts of the options */
     uint32_t measure;
     enum situation_kind kind;
-    const char *noun; /* completes "less downtime with ..."; may be NULL */
+    const char *noun; /* completes "shorter pauses with ..."; NULL: the advice leaves it out */
 };
 
 /* Returns the index of a script, or the number of scripts if it is not run. */
@@ -40,7 +51,7 @@ uint32_t situation_find(const struct compare_options *o, const char *name);
 /* Does the same for the script whose throughput over time the page shows. */
 uint32_t situation_pictured(const struct compare_options *o);
 
-/* Returns whether the standard situations are run, which have a summary and advice. */
+/* Returns whether the standard situations are run, and not the user's own scripts. */
 bool situation_is_standard(const struct compare_options *o);
 
 /* Writes the names of the scripts of the standard situations, each once, and returns how many. */
@@ -51,8 +62,7 @@ uint32_t situation_scripts(const struct compare_options *o,
 const char *situation_title(const struct compare_options *o, const struct compare_script *script);
 const char *situation_mark(const struct scenario_step *step);
 
-/* Writes the situations of a comparison, and returns how many. If the user has named the scripts,
- * or no standard situation is among them, each script has two: its down-time and its latency. */
+/* Writes the situations of a comparison, and returns how many. */
 uint32_t situation_list(const struct compare_options *o, struct situation ret_list[SITUATIONS_MAX]);
 
 #endif

@@ -69,7 +69,8 @@ function loadsChart(loads, where, simulated) {
     };
 }
 
-/* The JSON of releases up to 1.1.0 has no answer, and only standard situations have a summary. */
+/* The JSON of releases up to 1.1.0 has no answer, and up to 1.4.0 only the standard
+   situations have a summary. */
 function answerParts(data) {
     const {answer, verdicts} = data;
     const verdict = verdictOfAll(data);
@@ -79,13 +80,16 @@ function answerParts(data) {
         return [badge];
     }
     const notes = (answer.notes ?? []).map(text => ({kind: "text", text}));
-    const items = answer.summary ? [...answer.advice.split(/(?<=\.) /), answer.passed]
-                                 : [answer.safety, ...verdicts.map(match => match.about)];
-    return [(!answer.summary || !verdict[0].endsWith("cells as expected")) && badge, answer.summary,
-            {kind: "list", items}, answer.extensions && {kind: "text", text: answer.extensions},
+    const standard = answer.tails ? answer.costs : answer.summary;
+    const advice = answer.advice?.split(/(?<=\.) /) ?? verdicts.map(match => match.about);
+    const items = standard ? [answer.throughput, ...advice, answer.passed].filter(Boolean)
+                           : [answer.safety, ...advice];
+    return [(!standard || !verdict[0].endsWith("cells as expected")) && badge, answer.summary,
+            {kind: "list", items}, answer.costs && {...answer.costs, title: "What one put costs"},
+            answer.tails, answer.extensions && {kind: "text", text: answer.extensions},
             answer.picture && pictureOf(answer.picture), loadsChart(answer.loads, "", simulated),
             loadsChart(answer.narrow_loads, " on links of 10 Mbit/s", simulated),
-            ...answer.summary ? [{kind: "fold", title: "Notes", parts: notes}] : notes];
+            ...standard ? [{kind: "fold", title: "Notes", parts: notes}] : notes];
 }
 
 /* The JSON of releases up to 1.0.0 has no tables of winners, only sentences. */

@@ -191,6 +191,21 @@ static void measure(const struct table *t, uint32_t *widths)
     }
 }
 
+/* Widens the first column of each group that is narrower than its title. */
+static void fit_groups(const struct table *t, uint32_t *widths)
+{
+    for (uint32_t from = 0, to = 1; from < t->columns_count; from = to++) {
+        const char *group = t->columns[from].group;
+        uint32_t width = widths[from];
+        for (; to < t->columns_count && t->columns[to].group == group; to++) {
+            width += GAP + widths[to];
+        }
+        if (group != NULL && width < width_of(bytes_str(group))) {
+            widths[from] += width_of(bytes_str(group)) - width;
+        }
+    }
+}
+
 /* As many leading columns without numbers as it takes to tell each row from the one above it. */
 static uint32_t count_keys(const struct table *t)
 {
@@ -219,6 +234,12 @@ static uint32_t block_end(const struct block *b, uint32_t width)
         used += GAP + b->widths[to];
         to++;
     }
+    /* A group that does not fit moves to the next block, unless it is the first of this one. */
+    const struct table_column *columns = b->table->columns;
+    const char *cut = to < b->table->columns_count ? columns[to].group : NULL;
+    while (cut != NULL && columns[b->from].group != cut && columns[to - 1].group == cut) {
+        to--;
+    }
     return to;
 }
 
@@ -227,6 +248,7 @@ static void put_blocks(const struct table *t, FILE *out, uint32_t width, bool co
     struct block b = {.table = t, .out = out, .colour = colour, .keys = count_keys(t)};
     b.widths = xcalloc(t->columns_count, sizeof *b.widths);
     measure(t, b.widths);
+    fit_groups(t, b.widths);
     b.to = b.keys;
     do {
         (void) fputs(b.to > b.keys ? "\n" : "", out);

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "lab/check/loss.h"
 #include "lab/run/downtime.h"
+#include "lab/run/overload.h"
 #include "lab/support/stats.h"
 
 enum {
@@ -491,6 +492,7 @@ void measure_record(const struct record *r, struct measured *m)
     m->values[MEASURE_DETECT] = NAN;
     m->values[MEASURE_ELECT] = NAN;
     find_faults(r, m);
+    m->overloaded = overload_seen(r, m->fault_us);
     count_calls(r, m);
     find_latencies(r, m);
     fill_buckets(r, m);

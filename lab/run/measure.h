@@ -123,6 +123,7 @@ struct measured {
     bool undecided;           /* The checker gave up, which other outcomes can hide. */
     bool stranded, unanswered; /* see struct run_result */
     bool estimated;           /* no probes have measured its downtime */
+    bool overloaded;          /* see overload.h */
     bool probed;              /* probes may have affected its other numbers */
     /* A step has not acted (run_effect.h) or was refused, or no client was answered. Such a run
      * proves less than its script says. A run that was skipped or ended red has no such step. */

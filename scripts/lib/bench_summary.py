@@ -24,7 +24,7 @@ ROWS = {
     "CPU time per put": ("put on segments", CPU),
     "failover after `kill -9`": ("failover", Figure("seconds", " ms", 0.001)),
 }
-HEADLINES = ["256-byte puts", "256-byte puts, log on LevelDB", "256-byte gets", "keys listed, cold cache"]
+HEADLINES = ["256-byte puts, log on LevelDB", "256-byte puts", "256-byte gets", "keys listed, cold cache"]
 MARKED = re.compile(r"(<!-- begin of the (summary|headlines|results) -->\n).*?(<!-- end of the \2 -->\n)", re.DOTALL)
 
 

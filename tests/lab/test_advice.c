@@ -1,51 +1,113 @@
 /*
- * test_advice.c - the advice follows the results, whichever side they favour.
+ * test_advice.c - the advice follows the results, whichever side they favour, and never rests on
+ * one measure that another contradicts.
  */
 #include "base/mem.h"
+#include "base/text/text.h"
 #include "lab/compare/advice.h"
+#include "lab/compare/ranking.h"
 #include "tests/support/test.h"
 
-enum { HEALTHY, CUT, CUT_PUT, SLOW_DOWN, SLOW_PUT, BUSY, DIRECT, HASTY, ROWS };
+enum { MS = 1000 };
+enum { PAUSE, FAILED, PUT, CALLS, HASTY, OTHER_PUT, ROWS };
 
-static const struct advice_row RESULTS[ROWS] = {
-    {{"", 0, MEASURE_PUT_P50, SITUATION_HEALTHY, "no fault"}, true, {9, 6}, {false, true}},
-    {{"", 1, MEASURE_DOWN, SITUATION_ELECTION, "a cut"}, true, {1, 6}, {true, false}},
-    {{"", 1, MEASURE_FAULT_PUT, SITUATION_ELECTION, "a cut"}, true, {9, 6}, {false, true}},
-    {{"", 2, MEASURE_DOWN, SITUATION_FAULT, "a slow node"}, true, {8, 0}, {false, true}},
-    {{"", 2, MEASURE_FAULT_PUT, SITUATION_FAULT, "a slow node"}, true, {1, 9}, {true, false}},
-    {{"", 3, MEASURE_THROUGHPUT, SITUATION_BUSY, NULL}, true, {1, 3}, {false, true}},
-    {{"", 4, MEASURE_PUT_P50, SITUATION_AT_LEADER, NULL}, true, {8, 4}, {false, true}},
-    {{"", 5, MEASURE_DOWN, SITUATION_SHORT_TIMEOUT, NULL}, true, {1, 2}, {false, false}},
+static const char CUT[] = "a cut";
+
+/* Nothing differs by a margin that matters, although the trials prove each difference. */
+static const struct advice_row EVEN[ROWS] = {
+    {{"", 0, MEASURE_PAUSE, SITUATION_ELECTION, CUT}, true, {17 * MS, 30 * MS}, true},
+    {{"", 0, MEASURE_MAJORITY_FAILED, SITUATION_ELECTION, CUT}, true, {0.5, 0}, true},
+    {{"", 0, MEASURE_MAJORITY_PUT, SITUATION_ELECTION, CUT}, true, {100, 95}, true},
+    {{"", 0, MEASURE_THROUGHPUT, SITUATION_ELECTION, CUT}, true, {100, 95}, true},
+    {{"", 1, MEASURE_PAUSE, SITUATION_SHORT_TIMEOUT, NULL}, true, {100 * MS, 200 * MS}, true},
+    {{"", 2, MEASURE_MAJORITY_PUT, SITUATION_PLAIN, "no fault"}, true, {6, 6}, false},
 };
 
-static void expect_advice(const struct advice_row *rows, uint32_t side, const char *expected)
+static void expect_advice(const struct advice_row *rows, const char *expected)
 {
+    static const char *const titles[] = {"A", "B"};
     struct buf out;
     buf_init(&out, 1000);
-    advice_reasons(side, rows, ROWS, &out);
-    assert_int_equal(buf_printf(&out, "%c", 0), OK);
+    advice_text(rows, ROWS, titles, &out);
+    text_add(&out, "%c", '\0');
     assert_string_equal((const char *) out.data, expected);
     buf_release(&out);
 }
 
-TEST(test_advice_names_conditions_and_prices)
-{
-    expect_advice(
-        RESULTS, 1,
-        "3.0 times the throughput and puts 1.5 times as fast (2.0 if clients call the leader)");
-    expect_advice(RESULTS, 0,
-                  "less downtime with a cut (no clear gain at a 150 ms election timeout), and for "
-                  "faster puts with a slow node (but more downtime)");
-}
-
-TEST(test_advice_changes_with_the_results)
+TEST(test_advice_follows_the_results)
 {
     struct advice_row rows[ROWS];
-    memcpy(rows, RESULTS, sizeof rows);
-    rows[HASTY].wins[0] = true;
-    rows[SLOW_PUT].wins[0] = rows[BUSY].wins[1] = rows[DIRECT].judged = false;
-    expect_advice(rows, 0, "less downtime with a cut (even at a 150 ms election timeout)");
-    expect_advice(rows, 1, "puts 1.5 times as fast, and for less downtime with a slow node");
-    rows[CUT].wins[0] = false;
-    expect_advice(rows, 0, "");
+    memcpy(rows, EVEN, sizeof rows);
+    expect_advice(rows, "");
+    rows[PUT].means[1] = 50;
+    expect_advice(rows, "Choose B over A for faster puts with a cut.");
+    rows[OTHER_PUT].means[1] = 3;
+    expect_advice(rows, "Choose B over A for faster puts with a cut.");
+    rows[OTHER_PUT].shown = true;
+    expect_advice(rows, "Choose B over A for faster puts with a cut or no fault.");
+    rows[FAILED].means[0] = 5;
+    expect_advice(rows, "Choose B over A for fewer failed calls and faster puts with a cut, and "
+                        "for faster puts with no fault.");
+}
+
+TEST(test_advice_never_rests_on_a_contradicted_measure)
+{
+    struct advice_row rows[ROWS];
+    memcpy(rows, EVEN, sizeof rows);
+    rows[PAUSE].means[0] = 600 * MS;
+    rows[HASTY].judged = false;
+    expect_advice(rows, "Choose B over A for shorter pauses with a cut.");
+    rows[CALLS].means[1] = 10;
+    expect_advice(rows, "With a cut, A has 10.0 times as many answered calls, but B has shorter "
+                        "pauses.");
+    rows[CALLS].shown = false;
+    expect_advice(rows, "");
+}
+
+TEST(test_advice_says_when_a_pause_comes_from_the_election_timeout)
+{
+    struct advice_row rows[ROWS];
+    memcpy(rows, EVEN, sizeof rows);
+    rows[PAUSE].means[1] = 600 * MS;
+    expect_advice(rows, "Choose A over B for shorter pauses with a cut.");
+    rows[HASTY].shown = false;
+    expect_advice(rows, "Choose A over B for shorter pauses (unless the election timeout is 150 "
+                        "ms) with a cut.");
+}
+
+static bool names_a_winner(const struct comparison *c)
+{
+    static struct ranking r;
+    ranking_init(&r, c);
+    bool advises = strstr(r.matches[0].note, "Choose Raft") != NULL;
+    bool busy = memmem(r.method.data, r.method.size, "was busy", strlen("was busy")) != NULL;
+    assert_true(advises == r.judges && advises != busy);
+    ranking_release(&r);
+    return advises;
+}
+
+TEST(test_advice_names_no_winner_on_a_busy_machine)
+{
+    struct compare_script script = {.name = "calm", .path = "calm.fault"};
+    scenario_init(&script.scenario, NULL, 1);
+    script.scenario.length_us = 3000 * MS;
+    script.scenario.think = (struct scenario_span) {10 * MS, 20 * MS};
+    const struct compare_options o = {.run = {.trials = 6, .workers = 1, .program = "synod-sim"},
+                                      .scripts = &script,
+                                      .scripts_count = 1,
+                                      .engines = {engine_by_name("paxos"), engine_by_name("raft")},
+                                      .engines_count = 2,
+                                      .named = true};
+    struct comparison c;
+    struct buf error;
+    buf_init(&error, 1000);
+    assert_int_equal(compare_run(&c, &o, &error), OK);
+    assert_true(names_a_winner(&c));
+    c.overloaded = 1;
+    assert_true(names_a_winner(&c));
+    c.overloaded = 2;
+    assert_false(names_a_winner(&c));
+    compare_release(&c);
+    buf_release(&error);
+    scenario_release(&script.scenario);
 }

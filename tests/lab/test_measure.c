@@ -619,6 +619,39 @@ TEST(test_measure_fault_counts_only_calls_at_the_majority)
     }
 }
 
+TEST(test_measure_failed_reads_count_although_writes_go_on)
+{
+    struct record r;
+    begin(&r, "raft");
+    for (uint64_t ms = 0; ms < 10000; ms += 100) {
+        bool stopped = ms >= 3000 && ms < 6000;
+        call(&r, SCENARIO_OP_PUT, 1, ms, ms + 5, CALL_ANSWERED)->had_majority = true;
+        call(&r, SCENARIO_OP_GET, 1, ms, ms + 5, stopped ? CALL_TIMED_OUT : CALL_ANSWERED)
+            ->had_majority = true;
+    }
+    assert_near(measure(&r)->values[MEASURE_MAJORITY_FAILED], 15);
+}
+
+TEST(test_measure_overload_needs_real_nodes_that_are_slow_before_the_fault)
+{
+    static const struct {
+        bool real;
+        uint64_t usual_ms, slow_from_ms, slow_ms;
+        bool overloaded;
+    } cases[] = {{true, 2, 4000, 400, true},    {false, 2, 4000, 400, false},
+                 {true, 2, 5000, 400, false},   {true, 100, 1000, 400, false},
+                 {true, 2, 1000, 50, true},     {true, 2, 4000, 50, false}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct record r;
+        begin(&r, "raft");
+        r.real = cases[i].real;
+        add_steady(&r, 0, cases[i].slow_from_ms, cases[i].usual_ms);
+        add_steady(&r, cases[i].slow_from_ms, 9000, cases[i].slow_ms);
+        event(&r, 5000, TRACE_FAULT, 2, 0, scenario_step_note(STEP_ISOLATE));
+        assert_int_equal(measure(&r)->overloaded, cases[i].overloaded);
+    }
+}
+
 TEST(test_measure_pause_has_no_threshold_and_needs_probes)
 {
     for (uint8_t probes = 0; probes < 2; probes++) {

@@ -108,9 +108,10 @@ def test_compare_opens_with_which_engine_wins():
     crashes = sorted(["crash", "pause"], key=lambda name: -longest[name])
     for page in views(path("compare.html")):
         assert page.js("return [...document.querySelectorAll('main li, figure')].map(e => e.className);") \
-            == ["", "", "", "table", "table", "chart", "table"]
-        assert page.text("figcaption span") == "Basic Paxos against Raft"
-        assert page.js(TABLES)[:2] == [[[cell["text"] for cell in row] for row in m["rows"]] for m in data["verdicts"]]
+            == ["table", "", "", "", "table", "table", "table", "chart", "table"]
+        assert page.text("figcaption span") == data["answer"]["summary"]["title"]
+        tables = [data["answer"]["summary"], data["answer"]["tails"], *data["verdicts"]]
+        assert page.js(TABLES)[:4] == [[[cell["text"] for cell in row] for row in t["rows"]] for t in tables]
         assert "no read showed a lost write" in page.text("main li")
         assert page.text(".badge") == "12 of 12 cells as expected"
         chart, = check(page, data)
@@ -132,6 +133,7 @@ def test_compare_opens_with_the_picture_and_keeps_formulas_out_of_csv():
                                     [11e6, 11e6, "Waiting calls finish"]], picture
         assert curve["series"][0]["points"] \
             == [[at["throughput"], at["put_p50_us"]] for at in load("picture")["answer"]["loads"]["raft"]], curve
+        assert [at["clients"] for at in load("picture")["answer"]["loads"]["raft"]] == [1, 4, 16, 64]
         rates = dict(picture["series"][0]["points"])
         assert rates[8_250_000] == 0 and 100 < rates[3_050_000] < 400, rates
         assert page.js("return tableCsv({columns: [{title: '=a'}], rows: [[{text: '-1+1', value: -2}]]});") \
@@ -143,7 +145,8 @@ def test_the_standard_comparison_opens_with_its_table():
     data = load("standard")
     for page in views(path("standard.html")):
         assert page.js("return document.querySelector('main li, figure, .badge').className;") == "table"
-        assert page.js(TABLES)[0] == [[cell["text"] for cell in row] for row in data["answer"]["summary"]["rows"]]
+        tables = [data["answer"][name] for name in ("summary", "costs", "tails")]
+        assert page.js(TABLES)[:3] == [[[cell["text"] for cell in row] for row in t["rows"]] for t in tables]
         assert check(page, data)[0]["marks"] == [[2e6, 5e6, "Leader is cut off"]]
 
 
@@ -166,7 +169,7 @@ def test_compare_has_each_script_on_demand():
         for word in "ok", "down_us", "syncs_per_commit":
             row = rows[data["measures"][word]["title"]]
             assert [float(row[e + " (value)"]) for e in TITLES] == [c["measures"][word]["median"] for c in cells], row
-            assert [row["measure"], *(row[e] for e in TITLES)] in page.js(TABLES)[3]
+            assert [row["measure"], *(row[e] for e in TITLES)] in page.js(TABLES)[5]
 
 
 def test_compare_says_what_went_wrong():

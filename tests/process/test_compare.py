@@ -88,14 +88,14 @@ def test_compare_replay_command_is_the_same_run():
 
 def test_control_without_quorum_reads_is_red():
     """S5: the check bites. What is red as expected is a success, what is not is a failure."""
-    expect(sim("compare", write("control.fault", CONTROL), "--no-output", "--trials", "3"), GREEN,
+    expect(sim("compare", write("control.fault", CONTROL), "--no-output", "--trials", "3", "--details"), GREEN,
            r"(?s)^Basic Paxos against Raft\n.*not compared: meant to be red.*red as expected 3/3")
     honest = CONTROL.replace(" reads local", "")
-    r = expect(sim("compare", write("honest.fault", honest), "--no-output", "--trials", "3"), RED,
+    r = expect(sim("compare", write("honest.fault", honest), "--no-output", "--trials", "3", "--details"), RED,
                r"(?s)\nhonest +downtime .estimate. +not compared: a trial went wrong\n.*not red as expected")
     assert "synod-sim run --scenario" in r.stdout, r.stdout
     r = expect(sim("compare", write("stale.fault", CONTROL.replace("expect red K1\n", "")),
-                   "--no-output", "--trials", "2"), RED, r"raft +RED 2/2 \(K1, seed 1\)")
+                   "--no-output", "--trials", "2"), RED, r"stale on raft: RED 2/2 \(K1, seed 1\)")
     assert re.search(r"NOT SAFE: [1-6] of 6 runs", r.stdout) and "no read showed" not in r.stdout, r.stdout[-900:]
     replay = re.search(r"run --scenario \S+ --engine raft --seed 1", r.stdout).group(0).split()
     expect(sim(*replay), RED)
@@ -105,7 +105,7 @@ def test_what_never_happened_is_told():
     """S4: a fault that was not one, and a comparison that compared nothing."""
     file = write("never.fault", SHORT + "when commit 1000000 crash 2\n")
     expect(sim("compare", file, "--no-output", "--trials", "2"), GREEN,
-           r"raft +green 2/2; in 2 never: when commit 1000000 crash 2")
+           r"never on raft: green 2/2; in 2 never: when commit 1000000 crash 2")
     file = write("jump.fault", SHORT + "at 1s clock 2 jump 1s\n")
     r = expect(sim("compare", "--real", file, "--no-output", "--trials", "1"), RED,
            "0 of 3 cells as expected, 3 skipped; nothing was run")
@@ -114,8 +114,8 @@ def test_what_never_happened_is_told():
 
 def test_a_step_that_one_engine_skips_gives_no_winner():
     twice = SHORT.replace("isolate leader for 1s", "power-loss leader\nat 2.1s power-loss leader")
-    r = expect(sim("compare", write("twice.fault", twice), "-e", "paxos,raft", "--no-output", "--trials", "6"), GREEN,
-               r"raft +green 6/6; in 6 never: at 2.1s power-loss leader")
+    r = expect(sim("compare", write("twice.fault", twice), "-e", "paxos,raft", "--no-output", "--trials", "6", "--details"),
+               GREEN, r"raft +green 6/6; in 6 never: at 2.1s power-loss leader")
     assert "wins by" not in r.stdout and "not compared: a step never happened" in r.stdout, r.stdout
 
 
@@ -139,7 +139,7 @@ def test_run_finds_a_script_by_name():
 
 def test_a_void_trial_is_an_error_and_no_sample():
     file = write("void.fault", SHORT + "require leader stays from 1s\n")
-    r = expect(sim("compare", file, "-e", "multipaxos,raft", "--trials", "2", "-o", path("v")), USAGE,
+    r = expect(sim("compare", file, "-e", "multipaxos,raft", "--trials", "2", "-o", path("v"), "--details"), USAGE,
                r"(?s)not compared: a trial is void.*raft +void 2/2 \(seed 1\).*void on raft: VOID [^\n]*leader stays")
     assert "0 of 2 cells as expected" in r.stdout, r.stdout[-300:]
     cell = check_page("v.html", ["void"])["scripts"][0]["engines"][1]
@@ -150,7 +150,7 @@ def test_a_void_trial_is_an_error_and_no_sample():
 
 
 def test_a_script_with_sites_has_results_by_site():
-    expect(sim("compare", "two-data-centres", "-e", "paxos", "--trials", "1", "-o", path("s")), GREEN,
+    expect(sim("compare", "two-data-centres", "-e", "paxos", "--trials", "1", "-o", path("s"), "--details"), GREEN,
            r"(?s)By site.*north +writes p50 +[0-9.]+ ms.*south +calls answered +\d+")
     table = check_page("s.html", ["two-data-centres"])["scripts"][0]["sites"]
     assert "north" in json.dumps(table) and '"far"' not in json.dumps(table), table  # far has no clients
@@ -158,13 +158,13 @@ def test_a_script_with_sites_has_results_by_site():
 
 def test_the_opening_tables_follow_from_the_samples():
     many = SHORT.replace("clients 6", "clients 60")  # a few would soon all wait at the node that is cut off
-    r = expect(sim("compare", write("short.fault", many), "--trials", "12", "-o", path("w")), GREEN,
+    r = expect(sim("compare", write("short.fault", many), "--trials", "12", "-o", path("w"), "--details"), GREEN,
                "^Basic Paxos against Raft\n")
     data = check_page("w.html", ["short"])
     assert [m["title"] for m in data["verdicts"]] == ["Basic Paxos against Raft", "Multi-Paxos against Raft"]
     assert [m["title"] for m in data["matches"]] == ["Multi-Paxos against Raft", "Basic Paxos against Multi-Paxos"]
     cells = {cell["engine"]: cell["measures"] for cell in data["scripts"][0]["engines"]}
-    student = 2.9809  # 11 degrees of freedom, at 0.05 / 4 on both sides together
+    student = 3.6038  # 11 degrees of freedom, at 0.05 / 12 on both sides together
     for match, engines in zip(data["verdicts"], [("paxos", "raft"), ("multipaxos", "raft")]):
         for row, word in zip(match["rows"], ["down_us", "put_p50_us"]):
             differences = [a - b for a, b in zip(*(cells[e][word]["samples"] for e in engines))]
@@ -175,71 +175,76 @@ def test_the_opening_tables_follow_from_the_samples():
             assert row[2]["text"].startswith(f"{winner} wins by " if abs(mean) > margin else "no difference shown"), row
             assert row[2]["text"] in r.stdout
             mine = data["answer"]["table"]["rows"][match["rows"].index(row)][2 + ENGINES.index(engines[0])]
-            assert mine["text"] == ("* " if abs(mean) > margin else "") + row[3]["text"], (mine, row)
+            clear = abs(mean) > max(margin, 0.1 * max(row[3]["value"], row[4]["value"]))
+            assert mine["text"] == (("* " if mean < 0 else "! ") if clear else "") + row[3]["text"], (mine, row)
     assert data["verdicts"][1]["rows"][0][2]["text"] == "no difference shown", data["verdicts"][1]
-    assert re.fullmatch(r'Choose Raft over Basic Paxos for lower put latency p50 in "short" \(.*\)\. '
-                        r'Choose Basic Paxos over Raft for lower downtime in "short" \(.*\)\.',
-                        data["verdicts"][0]["about"]), data["verdicts"]
-    assert "no difference of 10 % or more between Multi-Paxos and Raft" in data["verdicts"][1]["about"]
+    assert re.fullmatch(r'Choose Basic Paxos over Raft for shorter pauses.* in "short"\.', data["verdicts"][0]["about"])
+    assert "no reason to choose between Multi-Paxos and Raft" in data["verdicts"][1]["about"]
+    assert re.search(r"\nshort +\*\d+ +\d+ +\d+ ", r.stdout), r.stdout[-1500:]
 
 
 def test_higher_throughput_wins():
-    os.makedirs(path("own/lab/faults"))
-    write("own/lab/faults/busy-writers.fault", "scenario 2\nlength 400ms\nclients 8 keys 99 think 0\nmix put 1\n")
-    r = subprocess.run([SIM, "compare", "-e", "paxos,raft", "--trials", "6", "--no-output"], cwd=path("own"),
-                       capture_output=True, text=True)
-    expect(r, GREEN, r"throughput +Raft wins by")
-    assert re.search(r"Choose Raft over Basic Paxos for lower put latency p99 .* and higher\sthroughput", r.stdout), r.stdout
+    file = write("busy.fault", "scenario 2\nlength 1500ms warm-up 1s\nclients 8 keys 99 think 0\nmix put 1\n")
+    r = expect(sim("compare", file, "-e", "paxos,raft", "--trials", "6", "--no-output", "--details"), GREEN,
+               r"throughput +Raft wins by")
+    assert "Choose Raft over Basic Paxos for faster puts" in r.stdout, r.stdout
 
 
 def test_few_trials_give_no_verdict():
     file = write("short.fault", SHORT)
     calm = write("calm.fault", SHORT.replace("at 2s isolate leader for 1s\n", ""))
-    r = expect(sim("compare", calm, file, "--no-output", "--trials", "2"), GREEN, r"\nshort +downtime +too few trials")
+    r = expect(sim("compare", calm, file, "--no-output", "--trials", "2", "--details"), GREEN,
+               r"\nshort +downtime +too few trials")
     assert "wins by" not in r.stdout and "A verdict needs at least 6 trials" in r.stdout, r.stdout[:2500]
     assert re.search(r"^network +short ", r.stdout, re.M), r.stdout[:2500]
     assert "with a median of 0 or expected to be red: calm" in r.stdout, r.stdout[:2500]
-    assert re.match(r"12 runs, about \d+ s ", r.stderr), r.stderr[:200]
-    expect(sim("compare", calm, "--no-output", "--trials", "1", "-e", "raft"), GREEN, "^Only raft was run")
+    assert re.match(r"12 runs\n", r.stderr), r.stderr[:200]
+    expect(sim("compare", calm, "--no-output", "--trials", "1", "-e", "raft"), GREEN, r"\nOnly raft was run")
 
 
 def test_every_standard_situation_has_its_numbers():
     r = expect(sim("compare", "--situations", "--trials", "1", "--nodes", "4", "-o", path("s")), GREEN,
-               r"All 42 runs passed: .* Calls with no free client: 0\.\n.*\n42 of 42 cells as expected\n$")
+               r"All 30 runs passed: no lost write or stale read\.\n.*\n30 of 30 cells as expected\n$")
     assert "five-regions-fixed-leader keeps its 5 nodes" in r.stderr, r.stderr
-    assert len(r.stdout.splitlines()) <= 24 and path("s.html") in r.stdout, r.stdout
-    assert "REAL=1" in r.stderr and r.stderr.count("keeps its") == 1, r.stderr
+    assert path("s.html") in r.stdout and "\non 4 nodes " in r.stdout, r.stdout
+    assert "REAL=1" in r.stderr and r.stderr.count("keeps its") == 3, r.stderr
     assert "No winner is named" in r.stdout and "*" not in r.stdout, r.stdout
-    data = check_page("s.html", ["standard-no-fault", "busy-writers"])
+    data = check_page("s.html", ["standard-no-fault"])
     scripts = {script["name"]: script for script in data["scripts"]}
     assert [scripts[name]["nodes"] for name in ("standard-slow-node", "five-regions-fixed-leader")] == [4, 5]
     expect(sim(*scripts["standard-slow-node"]["engines"][2]["typical"]["replay"].split()[1:]), GREEN, "4 nodes of raft")
     rows = data["answer"]["summary"]["rows"]
-    assert [sum("value" in cell for cell in row) for row in rows] == [6, 6, 6, 6, 3, 6, 6, 3, 3], rows
-    assert len({re.search(r"\nclients .*\nmix .*", scripts[row[0]["link"]]["script"])[0] for row in rows[:7]}) == 1
+    assert [sum("value" in cell for cell in row) for row in rows] == [9, 9, 9, 9, 3, 9, 9, 9, 9, 6], rows
+    assert len({re.search(r"\nclients .*\nmix .*", scripts[row[0]["link"]]["script"])[0] for row in rows[:9]}) == 1
     assert not any("power-loss" in script["script"] for script in scripts.values())  # It would need root.
     for row in rows:
         assert re.search(" +".join(re.escape(cell["text"]) for cell in row if cell["text"]), r.stdout), row
     assert [cell["value"] for cell in rows[2][1:]] == [
-        cell["measures"][word]["median"] for cell in scripts["standard-leader-cut-off"]["engines"]
-        for word in ("down_us", "fault_put_p50_us")]
+        cell["measures"][word]["median"] for word in ("pause_us", "majority_failed_percent", "majority_put_p50_us")
+        for cell in scripts["standard-leader-cut-off"]["engines"]]
+    assert all(0 < cell["value"] < 100e3 for cell in rows[0][1:4]), rows[0]  # A pause has no threshold.
+    assert re.search(r"\n3 nodes, at leader +2 +1 +1 +10 +6 +6 +2 +1 +1\n", r.stdout), r.stdout
+    assert re.search(r"\n5 nodes, at leader +2 +1 +1 +20 +12 +12 +2 +1 +1\n", r.stdout), r.stdout
     with open(path("s.csv"), encoding="utf-8") as f:
         assert ",slow_us,down_estimated,fault_put_p50_us," in f.readline()
-    for cell in scripts["busy-writers"]["engines"]:
-        loads = data["answer"]["loads"][cell["engine"]]
-        assert [load["clients"] for load in loads] == [1, 4, 16, 64], loads
-        assert loads[-1]["throughput"] == cell["measures"]["throughput"]["median"], loads
-    pictured = {"busy-writers-1", "busy-writers-4", "busy-writers-16"}
     for match in data["verdicts"]:
-        assert {row[0]["link"] for row in match["rows"]} == scripts.keys() - pictured
-        assert {row[2]["text"] for row in match["rows"]} == {"too few trials"}, match["rows"]
+        assert {row[0]["link"] for row in match["rows"]} == scripts.keys()
+        assert not any("wins" in row[2]["text"] for row in match["rows"]), match["rows"]
     assert data["verdicts"][0]["rows"][0][0]["text"] == "No fault"
 
 
 def test_the_recorded_screen_fits_a_terminal():
     with open(os.path.join(ROOT, "docs/learn/paxos-vs-raft.md"), encoding="utf-8") as f:
         lines = re.search(r"\$ make compare\n(.*?)```", f.read(), re.S)[1].splitlines()
-    assert len(lines) <= 22 and max(map(len, lines)) <= 80  # The path of the page and a prompt follow.
+    assert len(lines) <= 35 and max(map(len, lines)) <= 80  # The path of the page and a prompt follow.
+
+
+def test_a_narrow_table_breaks_between_its_measures():
+    file = write("a-name-that-leaves-no-room-for-nine-columns.fault", SHORT)
+    lines = expect(sim("compare", file, "--trials", "1", "--no-output"), GREEN).stdout.splitlines()
+    heads = [line.split()[1:] for line in lines if line.startswith("script ")]
+    assert len(heads) > 1 and all(head == ["Basic", "Multi", "Raft"] * (len(head) // 3) for head in heads), lines
+    assert max(map(len, lines)) <= 80, lines
 
 
 def test_classic_makes_an_outage_a_result_and_still_checks_safety():
@@ -252,7 +257,7 @@ def test_classic_makes_an_outage_a_result_and_still_checks_safety():
     hub, busy = (script["engines"][0] for script in scripts)
     assert hub["measures"]["down_us"]["min"] > 18e6 and hub["measures"]["lost"]["max"] == 0
     assert busy["measures"]["gap_us"]["max"] < 50e3  # The first election is not measured.
-    expect(sim(*hub["typical"]["replay"].split()[1:]), GREEN, r"\ndowntime +(19|20)\.\d s")
+    expect(sim(*hub["typical"]["replay"].split()[1:]), GREEN, r"\ne8-constrained-election +(19|20)\d{3} ")
     stale = write("stale.fault", CONTROL.replace("red K1", "writes 99999"))
     expect(sim("compare", "--classic", stale, "-e", "raft", "--trials", "1", "--no-output"), RED, "NOT SAFE")
 
@@ -340,7 +345,7 @@ def test_wrong_usage_is_one_line():
 def test_interrupted_comparison_says_what_was_done():
     process = subprocess.Popen([SIM, "compare", "--trials", "1000", "-o", path("f")], cwd=work,
                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-    process.stderr.readline()  # how long it will take
+    process.stderr.readline()  # the number of runs
     process.stderr.readline()  # the first line of progress
     process.send_signal(signal.SIGINT)
     out, _ = process.communicate(timeout=120)

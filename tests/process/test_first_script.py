@@ -15,9 +15,9 @@ def script(*lines):
     return write("first.fault", "\n".join(["scenario 2", "length 12s", *lines, ""]))
 
 
-def compare(file, code):
+def compare(file, code, *flags):
     """Returns the text on one line, the JSON and the CSV's row of one trial on Raft."""
-    text = expect(sim("compare", file, "-e", "raft", "--trials", 1, "-o", path("first")), code).stdout
+    text = expect(sim("compare", file, "-e", "raft", "--trials", 1, "-o", path("first"), *flags), code).stdout
     [row] = csv.DictReader(Path(path("first.csv")).read_text().splitlines())
     return " ".join(text.split()), json.loads(Path(path("first.json")).read_text()), row
 
@@ -43,15 +43,16 @@ def test_missed_expectation_is_red_but_safe():
     missed = r"`expect available within 4 election-timeouts`: no write was answered for 1\d\.?\d? election-timeouts"
     expect(sim("run", file, "-e", "raft"), RED, f"(?s)safe, but .*{missed}.*history linearizable")
     text, _, row = compare(file, RED)
-    assert "no read showed a lost write" in text and "s (missed)" in text and "may have lost" not in text
+    assert "no read showed a lost write" in text and "1 run missed an `expect` line" in text and "may have lost" not in text
     assert (row["verdict"], row["property"]) == ("red", "R11")
 
 
 def test_downtime_without_probes_is_called_an_estimate():
     file = script("clients 4 probes off", "at 4s crash 1 2 for 5s")
     expect(sim("run", file, "-e", "raft"), GREEN, "downtime .* estimate")
-    text, _, row = compare(file, GREEN)
+    text, data, row = compare(file, GREEN, "--details")
     assert "downtime (estimate)" in text and row["down_estimated"] == "yes"
+    assert data["answer"]["summary"]["rows"][0][1] == {"text": "-"} and row["pause_us"] == ""
 
 
 def test_undecided_history_does_not_pass():
@@ -122,4 +123,21 @@ def test_run_without_an_answer_does_not_pass_in_silence():
     expect(sim("run", file, "-e", "raft"), GREEN, "note +no call that needs a quorum was answered")
     text, _, row = compare(file, USAGE)
     assert "VOID no call that needs a quorum was answered" in text and row["as_expected"] == "no"
+    file = write("first.fault", "length 3s\nat 0s isolate all\n")
+    expect(sim("run", file, "-e", "raft"), USAGE, "^VOID .*\n  missed +no call that needs a quorum was answered")
     assert "note" not in expect(sim("run", script("at 4s isolate all"), "-e", "raft"), GREEN).stdout
+
+
+def test_own_script_gets_one_screen_with_what_the_majority_saw():
+    file = write("first.fault", "nodes 5\nlength 9s\nat 4s partition leader follower | rest for 4s\n")
+    lines = expect(sim("compare", file, "--trials", 6, "-o", path("first")), GREEN).stdout.splitlines()
+    assert len(lines) <= 24 and max(len(line) for line in lines if not line.startswith("wrote ")) <= 80, lines
+    [cells] = [line.split()[1:] for line in lines if line.startswith("first ")]
+    pauses, _, puts = ([float(cell.lstrip("*!")) for cell in cells[i : i + 3]] for i in (0, 3, 6))
+    assert pauses[0] < 300 < pauses[2] < 1500 and max(puts) < 20, lines
+
+
+def test_advice_on_a_ring_names_the_calls_that_raft_leaves_unanswered():
+    file = script("nodes 5", *(f"at 2s cut {a}<->{b}" for a, b in ("13", "14", "24", "25", "35")))
+    text = " ".join(expect(sim("compare", file, "-e", "paxos,raft", "--trials", 10, "--no-output"), GREEN).stdout.split())
+    assert "times as many answered calls" in text and "Choose Raft" not in text, text

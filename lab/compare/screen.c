@@ -1,0 +1,219 @@
+/*
+ * screen.c - see screen.h.
+ */
+#include "lab/compare/screen.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/text/text.h"
+#include "lab/compare/cost_run.h"
+
+enum { TEXT_MAX = 1024 };
+
+struct group {
+    const char *title;
+    uint32_t measure;
+    double unit; /* The table shows the measure divided by this. */
+    int digits;  /* A number below 100 has this many digits after the point. */
+};
+
+struct groups {
+    const struct group *at;
+    uint32_t count;
+};
+
+static const struct group FAULTS[] = {
+    {"longest pause, ms", MEASURE_PAUSE, 1000, 0},
+    {"failed calls, %", MEASURE_MAJORITY_FAILED, 1, 1},
+    {"median put, ms", MEASURE_MAJORITY_PUT, 1000, 1},
+};
+
+static const struct group TAILS[] = {
+    {"downtime, ms", MEASURE_DOWN, 1000, 0},
+    {"p99 of the puts, ms", MEASURE_MAJORITY_PUT_P99, 1000, 1},
+};
+
+static const struct group COSTS[] = {
+    {"round trips", COST_TRIPS, 1, 0},
+    {"messages", COST_MESSAGES, 1, 0},
+    {"sequential syncs", COST_SYNCS, 1, 0},
+};
+
+const char *screen_mark(int8_t sign)
+{
+    if (sign == 0) {
+        return "";
+    }
+    return sign < 0 ? "*" : "!";
+}
+
+/* Nine columns fit a terminal only with the first word of each engine's title. */
+static void add_columns(const struct compare_options *o, struct groups groups, struct table *t)
+{
+    for (const struct group *g = groups.at; g < groups.at + groups.count; g++) {
+        for (uint32_t e = 0; e < o->engines_count; e++) {
+            const char *title = ranking_title(o->engines[e]);
+            bool is_paxos = strstr(title, "Paxos") != NULL;
+            char word[TABLE_NUMBER_MAX];
+            (void) snprintf(word, sizeof word, "%.*s", (int) strcspn(title, is_paxos ? " -" : ""),
+                            title);
+            table_column(t, word, true);
+            t->columns[t->columns_count - 1].group = g->title;
+        }
+    }
+}
+
+static struct table_cell *set_number(struct table *t, uint32_t column, const struct group *g,
+                                     double value, const char *mark)
+{
+    if (isnan(value)) {
+        return table_set(t, column, "-");
+    }
+    double shown = value / g->unit;
+    int digits = shown == 0 || shown >= 99.95 ? 0 : g->digits;
+    struct table_cell *cell = table_set(t, column, "%s%.*f", mark, digits, shown);
+    cell->value = value;
+    return cell;
+}
+
+/* ---- What clients saw ---- */
+
+static int8_t sign_of(const struct ranking *r, uint32_t script, const struct group *g,
+                      uint32_t engine)
+{
+    for (uint32_t i = 0; i < r->situations_count; i++) {
+        const struct situation *s = &r->situations[i];
+        if (s->script == script && s->measure == g->measure && s->noun != NULL) {
+            return r->signs[i][engine];
+        }
+    }
+    return 0;
+}
+
+static void add_engine(const struct ranking *r, const struct situation *s, uint32_t engine,
+                       struct groups groups, struct table *t)
+{
+    const struct comparison *c = r->comparison;
+    const struct compare_cell *cell = compare_cell(c, s->script, engine);
+    const char *obstacle = ranking_obstacle(c, cell).word;
+    if (obstacle != NULL) {
+        table_set(t, 1 + engine, "%s", obstacle)->tone = cell->wrong > 0 ? TONE_BAD : TONE_QUIET;
+        return;
+    }
+    for (uint32_t i = 0; i < groups.count; i++) {
+        const struct group *g = &groups.at[i];
+        int8_t sign = sign_of(r, s->script, g, engine);
+        struct table_cell *to = set_number(t, 1 + (i * c->options->engines_count) + engine, g,
+                                           compare_mean(c, cell, g->measure), screen_mark(sign));
+        if (cell->missed > 0) {
+            to->tone = TONE_BAD;
+        } else if (sign != 0) {
+            to->tone = sign < 0 ? TONE_GOOD : TONE_WARN;
+        }
+    }
+}
+
+static void add_scripts(const struct ranking *r, struct groups groups, struct table *t)
+{
+    const struct compare_options *o = r->comparison->options;
+    char corner[TABLE_NUMBER_MAX] = "script";
+    if (situation_is_standard(o)) {
+        (void) snprintf(corner, sizeof corner, "on %u nodes",
+                        o->scripts[r->situations[0].script].scenario.nodes);
+    }
+    table_column(t, corner, false);
+    add_columns(o, groups, t);
+    for (const struct situation *s = r->situations; s < r->situations + r->situations_count; s++) {
+        if (s->measure != MEASURE_PAUSE || s->noun == NULL) {
+            continue;
+        }
+        table_row(t);
+        table_set(t, 0, "%s", s->title)->link = o->scripts[s->script].name;
+        for (uint32_t e = 0; e < o->engines_count; e++) {
+            add_engine(r, s, e, groups, t);
+        }
+    }
+}
+
+static void say_title(const struct ranking *r, struct buf *out)
+{
+    const struct compare_options *o = r->comparison->options;
+    const struct scenario *first = &o->scripts[r->situations[0].script].scenario;
+    text_add(out, "%s %s, ", o->classic ? "Classic engines" : "Engines",
+             o->run.real ? "on real processes" : "in the simulator");
+    if (situation_is_standard(o)) {
+        char rate[TABLE_NUMBER_MAX];
+        table_number(first->rate, rate);
+        text_add(out, "faults at %s calls/s, ", rate);
+    } else if (o->scripts_count == 1) {
+        text_add(out, "%u node%s, %u client%s, ", first->nodes, first->nodes == 1 ? "" : "s",
+                 first->clients, first->clients == 1 ? "" : "s");
+    }
+    if (o->run.trials == 1) {
+        text_add(out, "one run each");
+    } else {
+        text_add(out, "means of %u runs", o->run.trials);
+    }
+}
+
+void screen_faults(const struct ranking *r, struct table *t)
+{
+    const struct compare_options *o = r->comparison->options;
+    struct buf text;
+    buf_init(&text, TEXT_MAX);
+    say_title(r, &text);
+    text_add(&text, "%c", '\0');
+    table_init(t, (const char *) text.data);
+    add_scripts(r, (struct groups) {FAULTS, ARRAY_SIZE(FAULTS)}, t);
+    buf_clear(&text);
+    text_add(&text, "In a pause, no node answers a write. Calls count if they begin during the "
+                    "fault, at a node that can reach a majority.");
+    if (situation_is_standard(o)) {
+        text_add(&text, " They time out after 500 ms. The 2 of 5 include the leader, which in "
+                        "Basic Paxos means node 1. A dash: nothing to measure.");
+    } else {
+        text_add(&text, " A dash means that a run had no probes or no such calls, or that most of "
+                        "its puts failed.");
+    }
+    if (r->judges) {
+        text_add(&text, " " SCREEN_MARKS_TEXT, ranking_title(o->engines[r->reference]));
+    }
+    table_note(t, "%.*s", (int) text.size, (const char *) text.data);
+    buf_release(&text);
+}
+
+void screen_tails(const struct ranking *r, struct table *t)
+{
+    table_init(t, "Downtime and the slowest puts");
+    add_scripts(r, (struct groups) {TAILS, ARRAY_SIZE(TAILS)}, t);
+    table_note(t,
+               "Downtime adds up only the pauses above %s. The p99 is a dash if, in some run, "
+               "no put counted or more than 1 %% of them failed.",
+               situation_is_standard(r->comparison->options)
+                   ? "100 ms"
+                   : "the script's limit, which is usually a little over a heartbeat interval");
+}
+
+/* ---- What a put costs ---- */
+
+void screen_costs(const struct comparison *c, struct table *t)
+{
+    const struct compare_options *o = c->options;
+    table_init(t, NULL);
+    table_column(t, "one put", false);
+    add_columns(o, (struct groups) {COSTS, ARRAY_SIZE(COSTS)}, t);
+    for (const struct situation_put *put = situation_puts; put->title != NULL; put++) {
+        table_row(t);
+        (void) table_set(t, 0, "%s", put->title);
+        for (uint32_t i = 0; i < ARRAY_SIZE(COSTS) * o->engines_count; i++) {
+            const struct group *g = &COSTS[i / o->engines_count];
+            const char *engine = engine_name(o->engines[i % o->engines_count]);
+            const struct number mean = {.measure = g->measure, .stat = STAT_MEAN};
+            (void) set_number(t, 1 + i, g, experiment_value(&c->costs, engine, put->title, mean),
+                              "");
+        }
+    }
+    table_note(t, "Messages include the one that tells each node that the put was chosen.");
+}

@@ -1,0 +1,26 @@
+/*
+ * screen.h - the tables with which a comparison opens. Each has a group of columns for each
+ * measure, and a column in each group for each engine, so that a column holds one unit.
+ *
+ * The functions set up `t`, and the caller releases it.
+ */
+#ifndef SYNOD_LAB_COMPARE_SCREEN_H
+#define SYNOD_LAB_COMPARE_SCREEN_H
+
+#include "lab/compare/ranking.h"
+
+/* Has a row for each script, with the longest pause, the failed calls and the median put. */
+void screen_faults(const struct ranking *r, struct table *t);
+
+/* Has the same rows, with the downtime and the p99 of the puts. Only the page shows it. */
+void screen_tails(const struct ranking *r, struct table *t);
+
+/* Has the round trips, messages and syncs of one put. The situations must be the standard ones. */
+void screen_costs(const struct comparison *c, struct table *t);
+
+/* Returns the mark of a number for an entry of ranking.signs, which may be "". */
+const char *screen_mark(int8_t sign);
+
+#define SCREEN_MARKS_TEXT "* is clearly better than %s, and ! clearly worse."
+
+#endif
