@@ -115,6 +115,25 @@ static void print_leaders(const struct story *story, const struct run_result *r,
     }
 }
 
+/* Adds a line if the downtime seems to disagree with the pause above it. */
+static void explain_downtime(const struct story *story, const struct run_result *r, FILE *out)
+{
+    double down_us = story->measured->values[MEASURE_DOWN];
+    double probed_us = story->measured->values[MEASURE_PAUSE];
+    bool judged = pause_is_judged(story, r);
+    const char *text = NULL;
+    if (judged && down_us == 0 && (double) r->judged_gap_us > 2 * probed_us) {
+        text = "some node answered the probes, while the clients' writes waited";
+    } else if (!judged && down_us <= probed_us) {
+        return;
+    } else if (story->scenario->probes == SWITCH_UNSAID && r->judged_gap_us != 0) {
+        text = "it is the total of a second run; `expect available` limits each gap of the first";
+    } else {
+        text = "it is the total of all times in which no node answered";
+    }
+    (void) fprintf(out, "             %s\n", text);
+}
+
 static void print_downtime(const struct story *story, const struct run_result *r, FILE *out)
 {
     char total[REPORT_TIME_MAX] = "none";
@@ -130,14 +149,8 @@ static void print_downtime(const struct story *story, const struct run_result *r
                        ? "measured with probes, which may have slowed the clients"
                        : "measured with probes");
     const struct scenario *s = story->scenario;
-    double down_us = story->measured->values[MEASURE_DOWN];
-    bool disagrees = pause_is_judged(story, r) || down_us > (double) pause_us(story, r);
-    if (has_probes(story) && disagrees) {
-        bool second_run = s->probes == SWITCH_UNSAID;
-        bool explains_limit = second_run && r->judged_gap_us != 0;
-        (void) fprintf(out, "             it is the total of %s%s\n",
-                       second_run ? "a second run" : "the times in which no node answered",
-                       explains_limit ? "; `expect available` limits each gap of the first" : "");
+    if (has_probes(story)) {
+        explain_downtime(story, r, out);
     }
     if (s->steps_count > 0 && s->steps[0].at_us < scenario_warm_up_us(s)) {
         report_time(scenario_warm_up_us(s), total);

@@ -10,6 +10,7 @@
 
 #include "lab/run/run_internal.h"
 #include "lab/scenario/scenario_require.h"
+#include "lab/scenario/scenario_version.h"
 
 static const struct {
     uint8_t counter; /* enum run_counter */
@@ -161,4 +162,7 @@ void run_check_requirements(struct run *r)
         }
     }
     buf_release(&line);
+    if (r->result->unanswered && scenario_rules(s)->needs_an_answer && !run_is_void(r->result)) {
+        (void) snprintf(r->result->unmet, sizeof r->result->unmet, RUN_UNANSWERED_TEXT);
+    }
 }
