@@ -154,7 +154,8 @@ static void print_downtime(const struct story *story, const struct run_result *r
     }
     if (s->steps_count > 0 && s->steps[0].at_us < scenario_warm_up_us(s)) {
         report_time(scenario_warm_up_us(s), total);
-        (void) fprintf(out, "             the measurement leaves out the warm-up, which ends at %s\n", total);
+        (void) fprintf(out, "             this leaves out the warm-up, which ends at %s\n",
+                       total);
     }
     if (r->stranded) {
         (void) fprintf(out,

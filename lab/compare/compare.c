@@ -164,7 +164,8 @@ static void survey(struct comparison *c, struct compare_cell *cell)
 static int count_costs(struct comparison *c)
 {
     const struct compare_options *o = c->options;
-    c->cost_options = (struct experiment_options) {.seed = 1, .workers = o->run.workers, .chunk = 1};
+    c->cost_options =
+        (struct experiment_options) {.seed = 1, .workers = o->run.workers, .chunk = 1};
     experiment_init(&c->costs, &cost_kind, &c->cost_options);
     for (uint32_t e = 0; e < o->engines_count; e++) {
         const struct engine_ops *engine = o->engines[e];

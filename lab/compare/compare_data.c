@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "lab/compare/answer.h"
+#include "lab/compare/answer/answer.h"
 #include "lab/page/diagram.h"
 #include "lab/support/stats.h"
 

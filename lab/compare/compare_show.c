@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "lab/check/violation.h"
-#include "lab/compare/answer.h"
+#include "lab/compare/answer/answer.h"
 
 enum { TEXT_MAX = 1 << 16 };
 

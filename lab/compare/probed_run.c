@@ -30,11 +30,11 @@ static bool had_same_faults(const struct run_result *first, const struct run_res
 
 static void combine(struct record *first, struct record *second, struct measured *m)
 {
-    static const enum measure taken[] = {MEASURE_DOWN, MEASURE_WINDOWS, MEASURE_DETECT,
+    static const enum measure taken[] = {MEASURE_DOWN,  MEASURE_WINDOWS,      MEASURE_DETECT,
                                          MEASURE_ELECT, MEASURE_FIRST_COMMIT, MEASURE_PAUSE};
-    bool fails_worse = second->result.red &&
-                       (!first->result.red ||
-                        run_outcome(&second->result) > run_outcome(&first->result));
+    bool fails_worse =
+        second->result.red &&
+        (!first->result.red || run_outcome(&second->result) > run_outcome(&first->result));
     if (fails_worse) {
         first->result = second->result;
         (void) snprintf(first->result.text, sizeof first->result.text,

@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 #include "base/text/text.h"
-#include "lab/compare/advice.h"
+#include "lab/compare/answer/advice.h"
 #include "lab/support/stats.h"
 
 enum { TEXT_MAX = 1 << 14, PHRASE_MAX = 384, SIDES = 2 };

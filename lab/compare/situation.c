@@ -37,8 +37,7 @@ static const struct row {
     {"standard-two-of-five-cut-off", "2 of 5 nodes cut off", MEASURES, SITUATION_ELECTION,
      "2 of 5 cut off"},
     {"five-regions-fixed-leader", "5 nodes in 5 regions", MEASURES, SITUATION_PLAIN, "5 regions"},
-    {"busy-writers-long", "64 busy writers", MEASURE_THROUGHPUT, SITUATION_BUSY,
-     "64 busy writers"},
+    {"busy-writers-long", "64 busy writers", MEASURE_THROUGHPUT, SITUATION_BUSY, "64 busy writers"},
     {"standard-short-timeout", "Cut off, 150 ms timeout", MEASURE_PAUSE, SITUATION_SHORT_TIMEOUT,
      NULL},
     {"standard-at-the-leader", "Clients call the leader", MEASURE_PUT_P50, SITUATION_OTHER, NULL},
@@ -159,8 +158,9 @@ static uint32_t list_own(const struct compare_options *o, struct situation *ret_
         const struct compare_script *script = &o->scripts[s];
         bool puts = script->scenario.mix[SCENARIO_OP_PUT] > 0;
         ret_list[count++] = (struct situation) {script->name, s, MEASURE_DOWN, SITUATION_OWN, NULL};
-        ret_list[count++] = (struct situation) {
-            script->name, s, puts ? MEASURE_PUT_P50 : MEASURE_LATENCY_P50, SITUATION_OWN, NULL};
+        ret_list[count++] =
+            (struct situation) {script->name, s, puts ? MEASURE_PUT_P50 : MEASURE_LATENCY_P50,
+                                SITUATION_OWN, NULL};
     }
     for (uint32_t s = 0; s < o->scripts_count; s++) {
         const char *name = o->scripts[s].name;

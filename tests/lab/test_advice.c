@@ -4,7 +4,7 @@
  */
 #include "base/mem.h"
 #include "base/text/text.h"
-#include "lab/compare/advice.h"
+#include "lab/compare/answer/advice.h"
 #include "lab/compare/ranking.h"
 #include "tests/support/test.h"
 

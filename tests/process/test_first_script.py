@@ -43,7 +43,11 @@ def test_missed_expectation_is_red_but_safe():
     missed = r"`expect available within 4 election-timeouts`: no write was answered for 1\d\.?\d? election-timeouts"
     expect(sim("run", file, "-e", "raft"), RED, f"(?s)safe, but .*{missed}.*history linearizable")
     text, _, row = compare(file, RED)
-    assert "no read showed a lost write" in text and "1 run missed an `expect` line" in text and "may have lost" not in text
+    assert (
+        "no read showed a lost write" in text
+        and "1 run missed an `expect` line" in text
+        and "may have lost" not in text
+    )
     assert (row["verdict"], row["property"]) == ("red", "R11")
 
 
@@ -139,5 +143,7 @@ def test_own_script_gets_one_screen_with_what_the_majority_saw():
 
 def test_advice_on_a_ring_names_the_calls_that_raft_leaves_unanswered():
     file = script("nodes 5", *(f"at 2s cut {a}<->{b}" for a, b in ("13", "14", "24", "25", "35")))
-    text = " ".join(expect(sim("compare", file, "-e", "paxos,raft", "--trials", 10, "--no-output"), GREEN).stdout.split())
+    text = " ".join(
+        expect(sim("compare", file, "-e", "paxos,raft", "--trials", 10, "--no-output"), GREEN).stdout.split()
+    )
     assert "times as many answered calls" in text and "Choose Raft" not in text, text

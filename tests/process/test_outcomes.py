@@ -37,7 +37,14 @@ OUTCOMES = {
     "stuck": (STUCK, "RED .*: a property was violated", RED, "RED 1/1 (R11, seed 1)", "red", RED),
     "violated": (STALE, "RED .*: a property was violated", RED, "RED 1/1 (K1, seed 1)", "red", RED),
     "died": (ENDLESS, "RED .*: a property was violated", RED, "died 1/1 (seed 1)", "died", RED),
-    "control": (STALE + "expect red K1\n", "green .*: red, as it should be", GREEN, "red as expected 1/1", "red", GREEN),
+    "control": (
+        STALE + "expect red K1\n",
+        "green .*: red, as it should be",
+        GREEN,
+        "red as expected 1/1",
+        "red",
+        GREEN,
+    ),
     "green-control": (
         CALM + "expect red\n",
         "RED .*: it was expected to violate a property",

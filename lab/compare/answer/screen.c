@@ -1,7 +1,7 @@
 /*
  * screen.c - see screen.h.
  */
-#include "lab/compare/screen.h"
+#include "lab/compare/answer/screen.h"
 
 #include <math.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /*
  * advice.c - see advice.h.
  */
-#include "lab/compare/advice.h"
+#include "lab/compare/answer/advice.h"
 
 #include <math.h>
 #include <stdlib.h>

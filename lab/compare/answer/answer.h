@@ -2,8 +2,8 @@
  * answer.h - a comparison at a glance: whether it was safe, the tables of screen.h, when
  * to choose which engine, and pictures. The terminal ends with it, and the page opens with it.
  */
-#ifndef SYNOD_LAB_COMPARE_ANSWER_H
-#define SYNOD_LAB_COMPARE_ANSWER_H
+#ifndef SYNOD_LAB_COMPARE_ANSWER_ANSWER_H
+#define SYNOD_LAB_COMPARE_ANSWER_ANSWER_H
 
 #include "lab/compare/ranking.h"
 

@@ -4,8 +4,8 @@
  *
  * The functions set up `t`, and the caller releases it.
  */
-#ifndef SYNOD_LAB_COMPARE_SCREEN_H
-#define SYNOD_LAB_COMPARE_SCREEN_H
+#ifndef SYNOD_LAB_COMPARE_ANSWER_SCREEN_H
+#define SYNOD_LAB_COMPARE_ANSWER_SCREEN_H
 
 #include "lab/compare/ranking.h"
 

@@ -1,13 +1,13 @@
 /*
  * answer.c - see answer.h.
  */
-#include "lab/compare/answer.h"
+#include "lab/compare/answer/answer.h"
 
 #include <math.h>
 #include <string.h>
 
 #include "base/text/text.h"
-#include "lab/compare/screen.h"
+#include "lab/compare/answer/screen.h"
 #include "lab/scenario/classic.h"
 
 enum { TEXT_MAX = 1 << 17, SCREEN_COLUMNS = 80 };

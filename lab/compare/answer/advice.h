@@ -5,8 +5,8 @@
  * wins a measure there, and the other engine leads in none. If each wins a measure, the advice
  * names both and recommends neither.
  */
-#ifndef SYNOD_LAB_COMPARE_ADVICE_H
-#define SYNOD_LAB_COMPARE_ADVICE_H
+#ifndef SYNOD_LAB_COMPARE_ANSWER_ADVICE_H
+#define SYNOD_LAB_COMPARE_ANSWER_ADVICE_H
 
 #include "lab/compare/situation.h"
 
