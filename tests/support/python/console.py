@@ -1,7 +1,14 @@
 """Runs the console blocks of a page, and compares what they print where the page shows it.
 
 A machine is a shell with a directory and a loopback address of its own. In an output, "..." stands
-for any word, and TOKEN for one that later commands use.
+for any word, and TOKEN for one that later commands use. A line with only "..." stands for any lines.
+
+A command has to succeed at once, unless its comment tells the reader something else:
+
+    # fails                           It exits with 1, and the output on the page is its error.
+    # fails: TEXT                     The same, and its error contains TEXT.
+    # repeat until it succeeds        It runs again for as long as it fails.
+    # repeat until it shows "TEXT"    It also runs again for as long as its output lacks TEXT.
 """
 
 import contextlib
@@ -78,11 +85,47 @@ def machine(home, command=("bash",)):
 
 
 def run(shell, home, command, patience):
-    code = home / "code"
-    code.write_text("")
-    shell.stdin.write(f"{{ {command}\n}} >out </dev/null; echo $? >code\n".encode())
-    assert wait_for(code.read_text, command, patience, step=0.01) == "0\n", command
-    return " ".join((home / "out").read_text().split())
+    """Runs a command as its comment says, and gives what it has printed."""
+    fails = re.search(r" # fails(?:: (.*))?$", command)
+    repeat = re.search(r' # repeat until it (?:succeeds|shows "(.*)")$', command)
+    assert fails or repeat or not re.search(" # (fails|repeat)", command), f"unknown comment: {command}"
+
+    def attempt(redirection=""):
+        code = home / "code"
+        code.write_text("")
+        shell.stdin.write(f"{{ {command}\n}} >out {redirection} </dev/null; echo $? >code\n".encode())
+        return int(wait_for(code.read_text, command, patience, step=0.01))
+
+    def is_done():
+        return attempt() == 0 and one_line(repeat[1] or "") in one_line((home / "out").read_text())
+
+    if fails:
+        assert attempt("2>error") == 1 and not (home / "out").read_text(), command
+        error = (home / "error").read_text()
+        assert (fails[1] or "") in error, f"{command} printed: {error}"
+        return error
+    if repeat:
+        wait_for(is_done, command, patience, step=0.1)
+    else:
+        assert attempt() == 0, command
+    return (home / "out").read_text()
+
+
+def one_line(text):
+    return " ".join(text.split())
+
+
+def match_output(shown, printed):
+    """Compares word by word, because a page may wrap a long line. Only whole lines can be left out."""
+    pattern = ""
+    for line in shown.splitlines():
+        if line == "...":
+            pattern += r"(?:^.*\n)*"
+        else:
+            pattern += "".join(re.escape(word) + r"\s" for word in line.split())
+    pattern = pattern.replace(r"\.\.\.", r"\S+").replace("TOKEN", r"(\S+)")
+    lines = "".join(one_line(line) + "\n" for line in printed.splitlines() if line.strip())
+    return re.fullmatch(pattern or r"(?s:.*)", lines, re.M)
 
 
 def runner(root, shell_of, patience=PATIENCE):
@@ -94,8 +137,7 @@ def runner(root, shell_of, patience=PATIENCE):
         for prompt, command, shown in steps(text):
             for name in ("db1", "db2", "db3") if prompt == "each" else (prompt,):
                 printed = run(shell_of(name), root / name, command.replace("TOKEN", token), patience)
-                pattern = re.escape(" ".join(shown.split())).replace(r"\.\.\.", r"\S+")
-                match = re.fullmatch(pattern.replace("TOKEN", r"(\S+)") or ".*", printed)
+                match = match_output(shown, printed)
                 assert match, f"{command} printed: {printed}"
                 token = match[1] if match.groups() else token
     return run_block
