@@ -62,8 +62,15 @@ def test_the_page_has_every_command_of_synod():
 
 def test_the_page_has_every_command_of_the_simulator():
     commands = COMMAND.findall(listing("synod-sim"))
-    details = (section(f"synod-sim {name}", help_of("synod-sim", name, "--help")) for name, _ in commands)
-    check_page("docs/reference/simulator-commands.md", index("Commands", "synod-sim", commands) + "".join(details))
+    run_help = help_of("synod-sim", "run", "--help")
+    scenario_flags = re.search(r"^  -n, --nodes .*\n(?: .*\n)+?(?= +--print )", run_help, re.M)[0]
+    made = index("Commands", "synod-sim", commands) + section("Scenario flags", scenario_flags)
+    for name, _ in commands:
+        text = help_of("synod-sim", name, "--help").split("\n\n", 1)[1]  # The first line repeats the index.
+        made += section(f"synod-sim {name}", re.sub(r"  -h, --help .*\n", "", text).replace(scenario_flags, ""))
+        if scenario_flags in text:
+            made += "\nIt takes the [scenario flags](#scenario-flags).\n"
+    check_page("docs/reference/simulator-commands.md", made)
 
 
 def scraped(node):
