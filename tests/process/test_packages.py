@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from container import container, containers
+from container import PATIENCE, container, containers
 from synod_cluster import ROOT, Skip, wait_for
 
 WORK = tempfile.TemporaryDirectory()
@@ -200,7 +200,9 @@ def follow(run, page):
 
 
 def check_the_alerts(you):
-    """Prometheus has loaded each rule, and has a series for each metric in them."""
+    """Prometheus sees all four targets, has loaded each rule, and has a series for each metric in them."""
+    query = "curl -s localhost:9090/api/v1/query -d 'query=sum(up)==4' || true"
+    wait_for(lambda: "value" in you(query), "four targets that are up", PATIENCE)
     rules = Path(ROOT, "cluster-configs/synod-alerts.yaml").read_text()
     (group,) = json.loads(you("curl -fs localhost:9090/api/v1/rules"))["data"]["groups"]
     assert len(group["rules"]) == rules.count("- alert:") > 0
