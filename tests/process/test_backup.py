@@ -415,7 +415,6 @@ def test_a_token_of_the_old_cluster_is_refused():
         assert "invalid auth token" in curl(c[1], "kv/range", token, key="YQ==")["message"]
 
 
-@pytest.mark.needs("jq")
 def test_the_commands_of_the_page():
     with console() as run:
         run("".join([CLUSTER] + blocks("docs/guide/backup.md")))
