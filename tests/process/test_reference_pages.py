@@ -42,6 +42,7 @@ def index(title, program, commands):
 def test_the_page_has_every_command_of_synod():
     overview = listing("synod")
     client_flags = re.search(r"^ +--endpoints .*\n(?: .*\n)+", help_of("synod", "help", "put"), re.M)[0]
+    node_names = re.search(r"^Give a node by .*\n\n", help_of("synod", "help", "cluster", "stop"), re.M)[0]
     made = details = ""
     for title, lines in re.findall(r"^(\w.*):\n((?:  .*\n)+)", overview, re.M):
         commands = COMMAND.findall(lines)
@@ -52,10 +53,11 @@ def test_the_page_has_every_command_of_synod():
             if name == "etcd":  # Its flags have a page of their own.
                 text = text.split("\nFlags:")[0]
             own = re.sub(r"  -h, --help .*\n", "", text).replace(client_flags, "").replace("Flags:\n\n", "")
-            details += section(f"synod {name}", own)
+            details += section(f"synod {name}", own.replace(node_names, ""))
             if client_flags in text:
                 details += "\nIt takes the [client flags](#client-flags).\n"
     made += section("Client flags", client_flags)
+    made += f"\n## Nodes of a local cluster\n\n{node_names.rstrip()}\n"
     made += "\n## Exit codes\n\n" + re.search(r"Exit codes: ((?:.+\n)+)", overview)[1]
     check_page("docs/reference/commands.md", made + details + section("synod-bench", help_of("synod-bench", "--help")))
 

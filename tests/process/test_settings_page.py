@@ -44,7 +44,9 @@ def test_the_page_has_every_setting_as_it_is_defined():
     rows = table_rows()
     defined = re.findall(r"^    [NBT]\((\w+), (\w+),", Path(ROOT, "kv/config/config_keys.h").read_text(), re.M)
     assert list(rows) == [f"{section}.{key}" for section, key in defined]
-    made = table("The settings that most people need", (rows[name] for name in COMMON))
+    assert set(COMMON) <= set(rows)
+    links = (f"- [`{name}`](#{name.split('.')[0]})\n" for name in COMMON)
+    made = f"\n## The settings that most people need\n\n{''.join(links)}"
     for section in dict(defined):
         made += table(section, (row for name, row in rows.items() if name.startswith(f"{section}.")))
     page = Path(ROOT, "docs/reference/settings.md")
