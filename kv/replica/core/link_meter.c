@@ -1,15 +1,14 @@
 /* link_meter.c - pings, their echoes, and the encoding of reports. See link_meter.h. */
 #include "kv/replica/core/link_meter.h"
 
-#include <string.h>
+#include <stddef.h>
 
 #include "base/enc.h"
 #include "base/mem.h"
 
 enum {
     REPORT_INDEX = 2, /* the index of the entry of gossip that holds a report */
-    REPORT_FIELDS = sizeof(struct link_report) / sizeof(uint64_t),
-    IDLE_ROUNDS = 4, /* a ping waits this many rounds of gossip for a payload to follow */
+    IDLE_ROUNDS = 4,  /* a ping waits this many rounds of gossip for a payload to follow */
     PADDING_PAUSE = 50,
     SAMPLE_MAX_US = 60000000, /* longer samples count as this long, so no product overflows */
 };
@@ -145,6 +144,50 @@ void link_meter_tick(struct link_meter *lm)
 
 /* Reports. */
 
+/* The fields of a report travel as varints in this order. New ones go to the end. */
+static const size_t REPORT_FIELDS[] = {
+    offsetof(struct link_report, echo_us),      offsetof(struct link_report, held_us),
+    offsetof(struct link_report, arrivals),     offsetof(struct link_report, round_us),
+    offsetof(struct link_report, usual_us),     offsetof(struct link_report, padded),
+    offsetof(struct link_report, load),         offsetof(struct link_report, blocked),
+    offsetof(struct link_report, carrying),     offsetof(struct link_report, quorum_us),
+    offsetof(struct link_report, tested_us),    offsetof(struct link_report, surveys),
+    offsetof(struct link_report, moves),        offsetof(struct link_report, neighbors),
+    offsetof(struct link_report, in_majority),  offsetof(struct link_report, served),
+    offsetof(struct link_report, memory_limit),
+};
+
+STATIC_ASSERT(sizeof(struct link_report) == ARRAY_SIZE(REPORT_FIELDS) * sizeof(uint64_t),
+              "each field of a report has a place on the wire");
+
+static uint64_t *report_field(struct link_report *report, size_t place)
+{
+    return (uint64_t *) ((char *) report + REPORT_FIELDS[place]);
+}
+
+static struct value *report_encode(struct link_report report)
+{
+    uint8_t bytes[ARRAY_SIZE(REPORT_FIELDS) * ENC_VARINT_MAX];
+    size_t size = 0;
+    /* The last field is the memory limit, which is left out if there is none. */
+    const size_t count = ARRAY_SIZE(REPORT_FIELDS) - (report.memory_limit == 0);
+    for (size_t i = 0; i < count; i++) {
+        size += enc_put_varint(bytes + size, *report_field(&report, i));
+    }
+    return value_new_chunk(bytes_of(bytes, size));
+}
+
+static struct link_report report_decode(struct bytes bytes)
+{
+    struct link_report report = {0};
+    struct reader reader;
+    reader_init(&reader, bytes);
+    for (size_t i = 0; i < ARRAY_SIZE(REPORT_FIELDS); i++) {
+        *report_field(&report, i) = reader_varint(&reader); /* A missing field reads as 0. */
+    }
+    return report;
+}
+
 void link_meter_report(struct link_meter *lm, const struct peer *peer, struct link_report report,
                        struct message *gossip)
 {
@@ -165,14 +208,7 @@ void link_meter_report(struct link_meter *lm, const struct peer *peer, struct li
     report.memory_limit = lm->ctx->options.memory_limit;
     link->arrivals = 0;
 
-    uint64_t fields[REPORT_FIELDS];
-    uint8_t bytes[REPORT_FIELDS * ENC_VARINT_MAX];
-    size_t size = 0;
-    memcpy(fields, &report, sizeof fields);
-    for (uint32_t i = 0; i + (report.memory_limit == 0) < REPORT_FIELDS; i++) {
-        size += enc_put_varint(bytes + size, fields[i]);
-    }
-    struct value *value = value_new_chunk(bytes_of(bytes, size));
+    struct value *value = report_encode(report);
     message_add_entry(gossip, &(struct entry) {.index = REPORT_INDEX, .epoch = 1, .value = value});
     value_unref(value);
 }
@@ -188,13 +224,7 @@ static void hear_gossip(struct link_meter *lm, const struct peer *peer, const st
     if (m->entries_count == 0 || m->entries[m->entries_count - 1].index != REPORT_INDEX) {
         return;
     }
-    uint64_t fields[REPORT_FIELDS];
-    struct reader reader;
-    reader_init(&reader, m->entries[m->entries_count - 1].value->bytes);
-    for (uint32_t i = 0; i < REPORT_FIELDS; i++) {
-        fields[i] = reader_varint(&reader); /* a missing field reads as 0 */
-    }
-    memcpy(&link->report, fields, sizeof fields);
+    link->report = report_decode(m->entries[m->entries_count - 1].value->bytes);
     if (link->ping_us != 0) {
         ping_check(lm, peer);
     }

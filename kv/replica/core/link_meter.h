@@ -21,8 +21,8 @@
 
 enum { LINK_PADDING_BYTES = 32 << 10, LINK_SAMPLES = 16 };
 
-/* What a node tells a peer in each round of gossip. The fields travel as varints in this order, and
- * new ones go to the end. A time of 0 is unknown. */
+/* What a node tells a peer in each round of gossip. A time of 0 is unknown. The order of the fields
+ * on the wire is that of REPORT_FIELDS in link_meter.c. */
 struct link_report {
     /* These fields describe the link between the two nodes. */
     uint64_t echo_us;  /* the timestamp of the receiver's newest ping that has arrived */
