@@ -8,6 +8,7 @@
  * values, so a message with several of them is sent more than once.
  */
 #include "base/mem.h"
+#include "kv/replica/core/replica_messages.h"
 #include "kv/replica/replica_internal.h"
 #include "kv/replica/replica_link.h"
 #include "kv/state/auth/auth_internal.h"
@@ -21,6 +22,7 @@
 TEST_FIXTURE(node_setup, node_teardown)
 
 enum { BODY_BYTES_MAX = 64 * 1024, EPOCH = 0x21 };
+enum { REPLICA_RECORDS_FROM = 5 }; /* The rows from this one on are messages of the replica. */
 
 static const struct {
     const char *name;
@@ -442,7 +444,10 @@ TEST(test_recorded_link_reports_are_read_field_by_field)
 TEST(test_recorded_ping)
 {
     start_with_leader(2);
-    assert_ok(node_hear(2, REPLICA_GOSSIP, .ctx = GOSSIP_METERS, .hash_index = UINT32_MAX));
+    struct message m = {.type = MSG_REPLICA_GOSSIP, .from = 2};
+    gossip_message_pack((struct gossip_message) {.meters_links = true, .hash_index = UINT32_MAX},
+                        &m);
+    assert_ok(node_hear_in((struct envelope) {.from_incarnation = 1}, &m));
     node_forget_sent();
     link_meter_tick(&node.replica->meter);
     assert_sent("ping", MSG_REPLICA_GOSSIP);
@@ -582,4 +587,59 @@ TEST(test_recorded_chunk_ask)
     node_turn();
     assert_non_null(node_sent(MSG_REPLICA_CHUNK_ASK));
     assert_sent("chunk ask for a lost chunk", MSG_REPLICA_CHUNK_ASK);
+}
+
+/* Reads the named fields of a message, and packs them into `copy`. */
+static void repack(const struct message *m, struct message *copy)
+{
+    switch (m->type) {
+    case MSG_REPLICA_FORWARD:
+        forwarded_batch_pack(forwarded_batch_of(m), copy);
+        break;
+    case MSG_REPLICA_FORWARD_REPLY:
+        forward_reply_pack(forward_reply_of(m), copy);
+        break;
+    case MSG_REPLICA_GOSSIP:
+        if (message_is_link_ping(m)) {
+            link_ping_pack(link_ping_of(m), copy);
+        } else {
+            gossip_message_pack(gossip_message_of(m), copy);
+        }
+        break;
+    case MSG_REPLICA_CHANGE:
+        change_request_pack(change_request_of(m), copy);
+        break;
+    case MSG_REPLICA_CHUNK_ASK:
+        chunk_ask_pack(chunk_ask_of(m), copy);
+        break;
+    case MSG_REPLICA_CHUNK:
+        chunk_head_pack(chunk_head_of(m), copy);
+        for (uint32_t i = 0; i < m->entries_count; i++) {
+            message_add_entry(copy, &m->entries[i]);
+        }
+        break;
+    case MSG_REPLICA_READ:
+        read_point_ask_pack(read_point_ask_of(m), copy);
+        break;
+    case MSG_REPLICA_READ_REPLY:
+        read_point_pack(read_point_of(m), copy);
+        break;
+    default:
+        lead_request_pack(lead_request_of(m), copy);
+    }
+}
+
+/* The other tests pin where each field is put, so this one pins where it is read from. */
+TEST(test_recorded_messages_of_the_replica_are_read_as_they_are_packed)
+{
+    node_start();
+    for (size_t i = REPLICA_RECORDS_FROM; i < ARRAY_SIZE(RECORDED); i++) {
+        struct envelope envelope;
+        struct message *m = recorded_message(RECORDED[i].name, &envelope);
+        struct message *copy = mailbox_message(&node.replica->mailbox, m->type, m->to);
+        repack(m, copy);
+        assert_message(RECORDED[i].name, copy, envelope);
+        message_free(copy);
+        message_free(m);
+    }
 }

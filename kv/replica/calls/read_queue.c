@@ -2,6 +2,7 @@
 #include "kv/replica/calls/read_queue.h"
 
 #include "base/mem.h"
+#include "kv/replica/core/replica_messages.h"
 #include "kv/state/mvcc/read_ahead.h"
 #include "consensus/flow.h"
 
@@ -80,7 +81,7 @@ static bool round_ask(struct read_queue *q, uint64_t id)
         return consensus_read(q->ctx->consensus, id) == OK;
     }
     struct message *m = mailbox_message(q->mailbox, MSG_REPLICA_READ, q->ctx->leader);
-    m->ctx = id;
+    read_point_ask_pack((struct read_point_ask) {.id = id}, m);
     mailbox_send(q->mailbox, m);
     return true;
 }
@@ -150,8 +151,7 @@ static void answer_observer(struct read_queue *q, const struct read_state *answe
         /* R9: after a restart, the observer may have given the same name to a later question. */
         if (read->id == answer->ctx && read->peer_incarnation == peer->incarnation) {
             struct message *m = mailbox_message(q->mailbox, MSG_REPLICA_READ_REPLY, peer->id);
-            m->ctx = read->peer_id;
-            m->pos.index = answer->index;
+            read_point_pack((struct read_point) {.id = read->peer_id, .index = answer->index}, m);
             mailbox_send(q->mailbox, m);
         }
     }
@@ -183,11 +183,13 @@ void read_queue_answer(struct read_queue *q, const struct read_state *answer)
 void read_queue_receive(struct read_queue *q, const struct peer *peer, const struct message *m)
 {
     if (m->type == MSG_REPLICA_READ) {
-        q->observers[peer->slot] = (struct observer_read) {++q->last_id, m->ctx, peer->incarnation};
+        const struct read_point_ask ask = read_point_ask_of(m);
+        q->observers[peer->slot] = (struct observer_read) {++q->last_id, ask.id, peer->incarnation};
         ERR_IGNORE(consensus_read(q->ctx->consensus, q->last_id)); /* the observer asks again */
     } else if (q->ctx->role == ROLE_OBSERVER) {
+        const struct read_point point = read_point_of(m);
         context_mark(q->ctx, MARK_MEMBER_OBSERVER_READS);
-        read_queue_answer(q, &(struct read_state) {.ctx = m->ctx, .index = m->pos.index});
+        read_queue_answer(q, &(struct read_state) {.ctx = point.id, .index = point.index});
     }
 }
 

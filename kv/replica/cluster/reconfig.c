@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "consensus/member_urls.h"
 #include "kv/membership/join.h"
+#include "kv/replica/core/replica_messages.h"
 
 enum change_stage { STAGE_READING, STAGE_COUNTING, STAGE_ASKING, STAGE_CONFIRMING };
 
@@ -81,7 +82,7 @@ static void ask(struct reconfig *rc, struct value *next)
         want(rc, next);
     } else if (rc->ctx->leader != 0) {
         struct message *m = mailbox_message(rc->mailbox, MSG_REPLICA_CHANGE, rc->ctx->leader);
-        message_add_entry(m, &(struct entry) {.index = 1, .epoch = 1, .value = next});
+        change_request_pack((struct change_request) {.next = next}, m);
         mailbox_send(rc->mailbox, m);
     }
 }
@@ -377,7 +378,7 @@ static int lead(struct reconfig *rc, uint32_t to)
         give_way(rc, to);
     } else if (ctx->leader != 0) {
         struct message *m = mailbox_message(rc->mailbox, MSG_REPLICA_LEAD, ctx->leader);
-        m->ctx = to;
+        lead_request_pack((struct lead_request) {.successor = to}, m);
         mailbox_send(rc->mailbox, m);
     }
     return ERR_AGAIN;
@@ -435,9 +436,12 @@ void reconfig_leader_changed(struct reconfig *rc)
 void reconfig_receive(struct reconfig *rc, const struct message *m)
 {
     if (m->type == MSG_REPLICA_LEAD) {
-        give_way(rc, (uint32_t) m->ctx);
-    } else if (m->entries_count == 1) {
-        want(rc, m->entries[0].value);
+        give_way(rc, lead_request_of(m).successor);
+        return;
+    }
+    const struct change_request request = change_request_of(m);
+    if (request.next != NULL) {
+        want(rc, request.next);
     }
 }
 

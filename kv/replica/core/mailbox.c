@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/replica/core/replica_messages.h"
 
 void mailbox_init(struct mailbox *mb, uint64_t written)
 {
@@ -28,7 +29,7 @@ static void trace_message(const struct context *ctx, uint8_t kind, const struct 
 {
     if (ctx->options.consensus.trace.emit != NULL) {
         uint32_t count = m->entries_count;
-        uint64_t chunk = m->type == MSG_REPLICA_CHUNK_ASK ? m->last : 0;
+        uint64_t chunk = m->type == MSG_REPLICA_CHUNK_ASK ? chunk_ask_of(m).written : 0;
         uint64_t last = count > 0 ? m->entries[count - 1].index : chunk;
         context_trace(ctx, (struct trace_event) {.kind = kind,
                                                  .message = m->type,
