@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/replica/core/replica_messages.h"
 #include "kv/state/session/session.h"
 
 enum { FORWARDS_MAX = 1024 }; /* urgent batches may fill the queue to twice this */
@@ -52,10 +53,11 @@ static void reject(struct forward_queue *q, uint32_t to, uint64_t id)
     const struct context *ctx = q->ctx;
     context_mark(ctx, MARK_REPLICA_FORWARD_REFUSED);
     struct message *m = mailbox_message(q->mailbox, MSG_REPLICA_FORWARD_REPLY, to);
-    m->reject = true;
-    m->ctx = id;
-    m->epoch = ctx->epoch;
-    m->hint = (struct log_pos) {.index = ctx->leader, .epoch = ctx->epoch};
+    const struct forward_reply reply = {.id = id,
+                                        .refused = true,
+                                        .leader = ctx->leader,
+                                        .epoch = ctx->epoch};
+    forward_reply_pack(reply, m);
     mailbox_send(q->mailbox, m);
 }
 
@@ -85,29 +87,30 @@ static bool commands_are_valid(const struct forward_queue *q, const struct value
 void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
                            const struct message *m)
 {
-    if (m->entries_count != 1 || m->entries[0].value->kind != VALUE_COMMANDS) {
+    const struct forwarded_batch batch = forwarded_batch_of(m);
+    struct value *value = batch.value;
+    if (value == NULL || value->kind != VALUE_COMMANDS) {
         mailbox_drop(q->mailbox, m, "not one batch");
         return;
     }
-    struct value *value = m->entries[0].value;
     if (!commands_are_valid(q, value, peer)) {
         mailbox_drop(q->mailbox, m, "commands that are unknown or in the name of another node");
         return;
     }
     /* One batch always fits, because its sender may have a higher limit and would retry forever. */
-    bool urgent = m->commit != 0 && value->bytes.size <= URGENT_BYTES_MAX;
+    bool urgent = batch.urgent && value->bytes.size <= URGENT_BYTES_MAX;
     uint64_t max = u64_max(q->ctx->options.call_bytes_max, q->ctx->pools.forwards);
     bool full = !urgent && q->bytes > 0 && q->bytes + value->bytes.size > max;
     if (full) {
         context_mark_planned(q->ctx, MARK_MEMORY_FORWARD_REFUSED);
     }
     if (!leading(q->ctx) || q->count >= (urgent ? 2 : 1) * FORWARDS_MAX || full) {
-        reject(q, m->from, m->ctx);
+        reject(q, m->from, batch.id);
         return;
     }
     struct forward *f = xcalloc(1, sizeof *f);
     f->value = value_ref(value);
-    f->id = m->ctx;
+    f->id = batch.id;
     f->from = m->from;
     f->timer.kind = TIMER_FORWARD;
     timer_set(&q->ctx->wheel, &f->timer,

@@ -1,22 +1,8 @@
 /*
  * gossip.h - what nodes regularly tell each other about their states and disks.
  *
- * Gossip belongs to no protocol, and losing it costs only time. A MSG_REPLICA_GOSSIP uses these
- * fields. Version 1.0.0 leaves those marked with * at 0, and ignores them.
- *
- *     applied, revision  how far the sender's state is
- *     hash_index, hash   a state hash; with `last` and `commit`, a struct state_report
- *     pos                the index after which its log begins, and that of its durable state*
- *     hint               its proposer and its epoch
- *     reject             whether it is stopping
- *     write_age_us       how long its slower disk takes
- *     seen               the flaws of its disks in the lowest byte, the size of its snapshot* in
- *                        the next six; the highest stays 0, because 1.1.0 throttles clients by it
- *     epoch              a verify_report*: `capable` in the lowest bit, `request` in the rest of
- *                        the lower half, and `answer` above. Version 1.1.0 leaves it at 0, too
- *     ctx                the settled configuration in the lower half, a priority_report* above,
- *                        and the two flags of link_meter.h* at the top
- *     entries            the ages of some leases at index 1, if there are any; then a link_report*
+ * Gossip belongs to no protocol, and losing it costs only time. Its fields are those of struct
+ * gossip_message in replica_messages.h.
  */
 #ifndef SYNOD_KV_REPLICA_CLUSTER_GOSSIP_H
 #define SYNOD_KV_REPLICA_CLUSTER_GOSSIP_H

@@ -5,10 +5,10 @@
 
 #include "base/enc.h"
 #include "base/mem.h"
+#include "kv/replica/core/replica_messages.h"
 
 enum {
-    REPORT_INDEX = 2, /* the index of the entry of gossip that holds a report */
-    IDLE_ROUNDS = 4,  /* a ping waits this many rounds of gossip for a payload to follow */
+    IDLE_ROUNDS = 4, /* a ping waits this many rounds of gossip for a payload to follow */
     PADDING_PAUSE = 50,
     SAMPLE_MAX_US = 60000000, /* longer samples count as this long, so no product overflows */
 };
@@ -31,13 +31,12 @@ static void ping_send(struct link_meter *lm, const struct peer *peer, bool padde
 {
     static const uint8_t zeros[LINK_PADDING_BYTES];
     struct message *m = mailbox_message(lm->mailbox, MSG_REPLICA_GOSSIP, peer->id);
-    m->ctx = GOSSIP_PING;
-    m->hash = lm->links[peer->slot].ping_us;
-    if (padded) {
-        struct value *padding = value_new_chunk(bytes_of(zeros, sizeof zeros));
-        message_add_entry(m, &(struct entry) {.index = 1, .epoch = 1, .value = padding});
-        value_unref(padding);
-    }
+    const struct link_ping ping = {
+        .sent_us = lm->links[peer->slot].ping_us,
+        .padding = padded ? value_new_chunk(bytes_of(zeros, sizeof zeros)) : NULL,
+    };
+    link_ping_pack(ping, m);
+    value_unref(ping.padding);
     mailbox_send(lm->mailbox, m);
 }
 
@@ -188,13 +187,12 @@ static struct link_report report_decode(struct bytes bytes)
     return report;
 }
 
-void link_meter_report(struct link_meter *lm, const struct peer *peer, struct link_report report,
-                       struct message *gossip)
+struct value *link_meter_report_new(struct link_meter *lm, const struct peer *peer,
+                                    struct link_report report)
 {
     struct link_record *link = &lm->links[peer->slot];
-    gossip->ctx |= GOSSIP_METERS;
     if (!link_meter_knows(lm, peer)) {
-        return;
+        return NULL;
     }
     report.echo_us = link->peer_ping_us;
     report.held_us = lm->ctx->now_us - link->peer_ping_came_us;
@@ -207,24 +205,24 @@ void link_meter_report(struct link_meter *lm, const struct peer *peer, struct li
     report.carrying = lm->carrying;
     report.memory_limit = lm->ctx->options.memory_limit;
     link->arrivals = 0;
-
-    struct value *value = report_encode(report);
-    message_add_entry(gossip, &(struct entry) {.index = REPORT_INDEX, .epoch = 1, .value = value});
-    value_unref(value);
+    return report_encode(report);
 }
 
-static void hear_gossip(struct link_meter *lm, const struct peer *peer, const struct message *m)
+static void hear_gossip(struct link_meter *lm, const struct peer *peer, struct gossip_message said)
 {
     struct link_record *link = &lm->links[peer->slot];
+    if (!said.meters_links) {
+        return;
+    }
     if (link->incarnation != peer->incarnation) {
         *link = (struct link_record) {.incarnation = peer->incarnation, .usual_us = link->usual_us};
     }
     link->blocked = false;
     link->report = (struct link_report) {0};
-    if (m->entries_count == 0 || m->entries[m->entries_count - 1].index != REPORT_INDEX) {
+    if (said.link_report == NULL) {
         return;
     }
-    link->report = report_decode(m->entries[m->entries_count - 1].value->bytes);
+    link->report = report_decode(said.link_report->bytes);
     if (link->ping_us != 0) {
         ping_check(lm, peer);
     }
@@ -237,17 +235,17 @@ bool link_meter_receive(struct link_meter *lm, const struct peer *peer, const st
         link->arrivals |= message_lane(m) == LANE_BULK ? ARRIVAL_MESSAGE : 0U;
         return false;
     }
-    bool ping = (m->ctx & GOSSIP_PING) != 0;
-    if (ping && m->hash > link->peer_ping_us) {
-        link->peer_ping_us = m->hash;
+    if (!message_is_link_ping(m)) {
+        hear_gossip(lm, peer, gossip_message_of(m));
+        return false;
+    }
+    const struct link_ping ping = link_ping_of(m);
+    if (ping.sent_us > link->peer_ping_us) {
+        link->peer_ping_us = ping.sent_us;
         link->peer_ping_came_us = lm->ctx->now_us;
     }
-    if (ping) {
-        link->arrivals |= ARRIVAL_MESSAGE;
-    } else if ((m->ctx & GOSSIP_METERS) != 0) {
-        hear_gossip(lm, peer, m);
-    }
-    return ping;
+    link->arrivals |= ARRIVAL_MESSAGE;
+    return true;
 }
 
 /* Questions. */

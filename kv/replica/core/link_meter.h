@@ -9,15 +9,12 @@
  * Links between followers carry no payloads. On request, their pings are padded to show the
  * bandwidth. Such pings are spaced so that they take at most a fiftieth of the link's time.
  *
- * Only peers whose gossip has GOSSIP_METERS get pings and reports. Safety depends on none of this.
+ * Only peers whose gossip says `meters_links` get pings and reports. Safety depends on none of it.
  */
 #ifndef SYNOD_KV_REPLICA_CORE_LINK_METER_H
 #define SYNOD_KV_REPLICA_CORE_LINK_METER_H
 
 #include "kv/replica/core/mailbox.h"
-
-/* In the ctx of gossip: the sender has this module, which releases before 1.2.0 lack. */
-#define GOSSIP_METERS (UINT64_C(1) << 62)
 
 enum { LINK_PADDING_BYTES = 32 << 10, LINK_SAMPLES = 16 };
 
@@ -49,7 +46,7 @@ enum link_arrival { ARRIVAL_FRAGMENT = 1, ARRIVAL_MESSAGE = 2 };
 
 struct link_record {
     struct link_report report; /* the last one that came from the peer */
-    uint64_t incarnation;      /* of the peer when it last said GOSSIP_METERS; otherwise 0 */
+    uint64_t incarnation;      /* of the peer when it last said `meters_links`; otherwise 0 */
     bool wants_padding;        /* the user of the module sets this */
 
     uint64_t round_us; /* the upper quartile of `samples_us`; 0 while it is unknown */
@@ -89,9 +86,9 @@ void link_meter_tick(struct link_meter *lm);
 void link_meter_run(struct link_meter *lm);
 /* Sees every message of a peer. Returns true for a ping, which concerns no other module. */
 bool link_meter_receive(struct link_meter *lm, const struct peer *peer, const struct message *m);
-/* Completes the report, and adds it to this gossip as the last entry. */
-void link_meter_report(struct link_meter *lm, const struct peer *peer, struct link_report report,
-                       struct message *gossip);
+/* Completes the report, and encodes it for gossip. Returns NULL if the peer gets none. */
+struct value *link_meter_report_new(struct link_meter *lm, const struct peer *peer,
+                                    struct link_report report);
 
 /* Whether the peer is heard, and takes part in the measurements. */
 bool link_meter_knows(const struct link_meter *lm, const struct peer *peer);

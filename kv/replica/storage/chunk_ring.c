@@ -22,15 +22,15 @@ void chunk_ring_release(struct chunk_ring *ring)
     *ring = (struct chunk_ring) {0};
 }
 
-void chunk_ring_put(struct chunk_ring *ring, const struct message *chunk)
+void chunk_ring_put(struct chunk_ring *ring, uint64_t number, const struct message *chunk)
 {
-    if (!in_range(ring, chunk->last) || chunk_ring_get(ring, chunk->last) != NULL) {
+    if (!in_range(ring, number) || chunk_ring_get(ring, number) != NULL) {
         return;
     }
     if (ring->slots == NULL) {
         ring->slots = (struct message **) xcalloc(CHUNK_RING_SIZE, sizeof *ring->slots);
     }
-    ring->slots[chunk->last % CHUNK_RING_SIZE] = message_copy(chunk);
+    ring->slots[number % CHUNK_RING_SIZE] = message_copy(chunk);
     ring->bytes += chunk->bytes;
 }
 

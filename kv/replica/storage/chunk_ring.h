@@ -23,9 +23,9 @@ struct chunk_ring {
 /* Frees all chunks and leaves the ring all zero. */
 void chunk_ring_release(struct chunk_ring *ring);
 
-/* Stores a copy of a chunk under its number, which is `last`. Does nothing if the ring has that
- * chunk already, or if the number is not among the CHUNK_RING_SIZE numbers from `first` on. */
-void chunk_ring_put(struct chunk_ring *ring, const struct message *chunk);
+/* Stores a copy of a chunk under this number. Does nothing if the ring has that chunk already, or
+ * if the number is not among the CHUNK_RING_SIZE numbers from `first` on. */
+void chunk_ring_put(struct chunk_ring *ring, uint64_t number, const struct message *chunk);
 
 /* Returns the chunk with this number, or NULL. The ring still owns it. */
 const struct message *chunk_ring_get(const struct chunk_ring *ring, uint64_t number);

@@ -3,6 +3,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "kv/replica/core/replica_messages.h"
 
 enum {
     PULL_ROUNDS = 4,    /* rounds of gossip in which a peer with a longer log may help */
@@ -269,13 +270,15 @@ void snapshot_receiver_link_lost(struct snapshot_receiver *rx, uint32_t peer)
     }
 }
 
-static struct message *ask_new(const struct snapshot_receiver *rx)
+/* Completes the request with the transfer and its progress, and sends it. */
+static void ask_send(const struct snapshot_receiver *rx, struct chunk_ask request)
 {
     struct message *m = mailbox_message(rx->mailbox, MSG_REPLICA_CHUNK_ASK, rx->install.from);
-    m->ctx = rx->id;
-    m->last = rx->install.chunks.first;
-    m->commit = 1; /* this node takes a window of chunks */
-    return m;
+    request.transfer = rx->id;
+    request.written = rx->install.chunks.first;
+    request.pipelined = true;
+    chunk_ask_pack(request, m);
+    mailbox_send(rx->mailbox, m);
 }
 
 /* The first request after a write acknowledges it. Each further one is a probe. */
@@ -283,9 +286,7 @@ static void ask(struct snapshot_receiver *rx)
 {
     const struct context *ctx = rx->ctx;
     struct install *in = &rx->install;
-    struct message *m = ask_new(rx);
-    m->hint.index = in->asks == 0 ? 0 : in->repairs + 1;
-    mailbox_send(rx->mailbox, m);
+    ask_send(rx, (struct chunk_ask) {.probe = in->asks == 0 ? 0 : in->repairs + 1});
     if (in->asks == 0) {
         in->asked_us = ctx->now_us;
         in->silent_us = ctx->now_us;
@@ -295,22 +296,19 @@ static void ask(struct snapshot_receiver *rx)
     in->probe_us = ctx->now_us + u64_min(timeout_us, FLOW_TIMEOUT_FACTOR_MAX * resend_us);
 }
 
-/* The answer to a probe travels behind all chunks before answer->last, so those that have not
+/* The answer to a probe travels behind all chunks before answer.number, so those that have not
  * arrived are lost. A probe from before the last repair proves nothing about the copies. */
-static void repair(struct snapshot_receiver *rx, const struct message *answer)
+static void repair(struct snapshot_receiver *rx, struct chunk_head answer)
 {
     struct install *in = &rx->install;
-    uint64_t end = u64_min(answer->last, in->chunks.first + CHUNK_RING_SIZE);
-    if (answer->hint.index != in->repairs + 1) {
+    uint64_t end = u64_min(answer.number, in->chunks.first + CHUNK_RING_SIZE);
+    if (answer.probe != in->repairs + 1) {
         return;
     }
     for (uint64_t number = in->chunks.first; number < end; number++) {
         if (chunk_ring_get(&in->chunks, number) == NULL) {
-            struct message *m = ask_new(rx);
-            m->reject = true;
-            m->pos.index = number;
-            mailbox_send(rx->mailbox, m);
-            in->repairs = answer->hint.index;
+            ask_send(rx, (struct chunk_ask) {.lost = true, .lost_chunk = number});
+            in->repairs = answer.probe;
         }
     }
 }
@@ -371,7 +369,7 @@ static void rows_write(struct snapshot_receiver *rx, const struct peer *sender)
     do {
         int err = buf_append_bytes(&rows, m->entries[0].value->bytes);
         ASSERT(err == OK);
-        job->last = m->commit != 0;
+        job->last = chunk_head_of(m).last;
         chunk_ring_pop(&in->chunks);
         m = chunk_ring_get(&in->chunks, in->chunks.first);
     } while (!job->last && holds_rows(m) && rows.size + m->bytes <= bytes_max);
@@ -393,14 +391,15 @@ static void chunk_take(struct snapshot_receiver *rx, const struct peer *sender)
         return;
     }
     in->wait_us = flow_smooth(in->wait_us, ctx->now_us - in->asked_us);
-    if (m->last == 0) {
-        in->label.pos = m->pos;
-        in->label.epoch = m->epoch;
-        in->hurry_index = (sender->trimmed + m->pos.index) / 2;
+    const struct chunk_head head = chunk_head_of(m);
+    if (head.number == 0) {
+        in->label.pos = head.pos;
+        in->label.epoch = head.epoch;
+        in->hurry_index = (sender->trimmed + head.pos.index) / 2;
     }
     uint64_t useful_from = state_lost(rx) ? log_trimmed(ctx->log).index : log_commit(ctx->log) + 1;
     if ((!holds_rows(m) && !signs_take(rx, m)) ||
-        (m->last == 0 && !consensus_label_believed(ctx->consensus, &in->label))) {
+        (head.number == 0 && !consensus_label_believed(ctx->consensus, &in->label))) {
         give_up(rx, MARK_SNAPSHOT_SENDER_LOST);
     } else if (in->label.pos.index < useful_from) {
         give_up(rx, MARK_SNAPSHOT_OVERTAKEN);
@@ -437,24 +436,26 @@ void snapshot_receiver_receive(struct snapshot_receiver *rx, const struct peer *
 {
     struct install *in = &rx->install;
     bool receiving = in->stage >= INSTALL_ASKING && in->stage <= INSTALL_UNLOADING && !in->drops;
-    if (!receiving || m->from != in->from || m->ctx != rx->id) {
+    const struct chunk_head head = chunk_head_of(m);
+    if (!receiving || m->from != in->from || head.transfer != rx->id) {
         return;
     }
-    if (m->hint.index != 0) {
-        repair(rx, m);
+    if (head.probe != 0) {
+        repair(rx, head);
         return;
     }
-    if (m->last < in->chunks.first) { /* it is a copy, and the next chunk travels behind it */
+    if (head.number < in->chunks.first) { /* it is a copy, and the next chunk travels behind it */
         in->probe_us =
             u64_max(in->probe_us, rx->ctx->now_us + rx->ctx->options.consensus.resend_us);
         return;
     }
     /* A sender that has restarted may answer a late request with a new snapshot. */
     in->incarnation = in->incarnation == 0 ? peer->incarnation : in->incarnation;
-    in->broken = in->broken || m->reject || peer->incarnation != in->incarnation;
+    in->broken = in->broken || head.unknown || peer->incarnation != in->incarnation;
     const uint64_t window = rx->ctx->pools.sizes[MEMORY_WINDOW];
-    if (m->last == in->chunks.first || in->chunks.bytes < 2 * (window + write_bytes_max(rx->ctx))) {
-        chunk_ring_put(&in->chunks, m);
+    if (head.number == in->chunks.first ||
+        in->chunks.bytes < 2 * (window + write_bytes_max(rx->ctx))) {
+        chunk_ring_put(&in->chunks, head.number, m);
     } else {
         context_mark(rx->ctx, MARK_MEMORY_CHUNK_DROPPED);
     }

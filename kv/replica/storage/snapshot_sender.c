@@ -2,6 +2,7 @@
 #include "kv/replica/storage/snapshot_sender.h"
 
 #include "base/mem.h"
+#include "kv/replica/core/replica_messages.h"
 
 enum {
     CHUNK_BYTES_MIN = 32 * 1024,
@@ -56,15 +57,17 @@ void snapshot_sender_forget(struct snapshot_sender *tx, const struct peer *peer)
 
 /* Chunks. */
 
-/* Returns a message without content that carries the number of the next chunk. */
-static struct message *chunk_new(const struct snapshot_sender *tx, const struct peer *peer)
+/* Completes the head for the next chunk of the transfer, and returns a message without content. */
+static struct message *chunk_new(const struct snapshot_sender *tx, const struct peer *peer,
+                                 struct chunk_head head)
 {
     const struct source *s = &tx->sources[peer->slot];
     struct message *m = mailbox_message(tx->mailbox, MSG_REPLICA_CHUNK, peer->id);
-    m->ctx = s->id;
-    m->last = s->chunks;
-    m->pos = s->pos;
-    m->epoch = s->epoch;
+    head.transfer = s->id;
+    head.number = s->chunks;
+    head.pos = s->pos;
+    head.epoch = s->epoch;
+    chunk_head_pack(head, m);
     return m;
 }
 
@@ -72,11 +75,11 @@ static struct message *chunk_new(const struct snapshot_sender *tx, const struct 
 static void chunk_send(struct snapshot_sender *tx, struct source *s, struct message *m)
 {
     ASSERT(s->sent.first <= s->chunks);
+    chunk_ring_put(&s->sent, s->chunks, m);
     s->chunks++;
     s->bytes += m->bytes;
     flow_sent(&s->flow, tx->ctx->now_us,
               (struct flow_message) {.position = s->chunks, .bytes = m->bytes});
-    chunk_ring_put(&s->sent, m);
     mailbox_send(tx->mailbox, m);
 }
 
@@ -109,7 +112,7 @@ static void window_fill(struct snapshot_sender *tx, const struct peer *peer)
             job_add(tx, peer, SNAPSHOT_READ)->bytes_max = chunk_bytes(tx->ctx, s);
             return;
         }
-        struct message *m = chunk_new(tx, peer);
+        struct message *m = chunk_new(tx, peer, (struct chunk_head) {0});
         while (s->configuration < last && m->entries_count < CHUNK_SIGNS_MAX) {
             consensus_add_stop_sign(tx->ctx->consensus, s->configuration++, m);
         }
@@ -129,8 +132,7 @@ void snapshot_sender_job_done(struct snapshot_sender *tx, const struct snapshot_
         tx->unreadable = true;
         source_drop(tx, peer);
     } else if (job->kind == SNAPSHOT_READ) {
-        struct message *m = chunk_new(tx, peer);
-        m->commit = job->last ? 1 : 0;
+        struct message *m = chunk_new(tx, peer, (struct chunk_head) {.last = job->last});
         message_add_entry(m, &(struct entry) {.index = 1, .value = job->chunk});
         chunk_send(tx, s, m);
         if (job->last) {
@@ -146,13 +148,14 @@ static void source_begin(struct snapshot_sender *tx, const struct peer *peer,
                          const struct message *m)
 {
     struct source *s = &tx->sources[peer->slot];
+    const struct chunk_ask ask = chunk_ask_of(m);
     source_drop(tx, peer);
-    *s = (struct source) {.id = m->ctx,
+    *s = (struct source) {.id = ask.transfer,
                           .incarnation = peer->incarnation,
                           .busy = s->busy,
                           .active = true,
                           .wanted = true,
-                          .pipelined = m->commit != 0,
+                          .pipelined = ask.pipelined,
                           .progress_us = tx->ctx->now_us,
                           .configuration = m->stamp.number};
     flow_init(&s->flow,
@@ -161,28 +164,24 @@ static void source_begin(struct snapshot_sender *tx, const struct peer *peer,
                                     .window_max = tx->ctx->pools.sizes[MEMORY_WINDOW]});
 }
 
-/* The receiver has written all chunks before m->last. It may also probe, or miss a chunk. */
-static void source_answer(struct snapshot_sender *tx, const struct peer *peer,
-                          const struct message *m)
+/* The receiver acknowledges what it has written. It may also probe, or miss a chunk. */
+static void source_answer(struct snapshot_sender *tx, const struct peer *peer, struct chunk_ask ask)
 {
     struct source *s = &tx->sources[peer->slot];
-    if (m->last > s->chunks) {
+    if (ask.written > s->chunks) {
         return;
     }
-    while (s->sent.first < m->last) {
+    while (s->sent.first < ask.written) {
         chunk_ring_pop(&s->sent);
         s->progress_us = tx->ctx->now_us;
     }
-    flow_acked(&s->flow, (struct flow_ack) {.position = m->last, .now_us = tx->ctx->now_us});
+    flow_acked(&s->flow, (struct flow_ack) {.position = ask.written, .now_us = tx->ctx->now_us});
     if (!s->pipelined) {
-        chunk_send_again(tx, s,
-                         m->last); /* if that chunk was sent, the request is a repeated one */
-    } else if (m->reject) {
-        chunk_send_again(tx, s, m->pos.index);
-    } else if (m->hint.index != 0) {
-        struct message *answer = chunk_new(tx, peer);
-        answer->hint.index = m->hint.index;
-        mailbox_send(tx->mailbox, answer);
+        chunk_send_again(tx, s, ask.written); /* If that chunk was sent, the request is a repeat. */
+    } else if (ask.lost) {
+        chunk_send_again(tx, s, ask.lost_chunk);
+    } else if (ask.probe != 0) {
+        mailbox_send(tx->mailbox, chunk_new(tx, peer, (struct chunk_head) {.probe = ask.probe}));
     }
     window_fill(tx, peer);
 }
@@ -191,19 +190,21 @@ void snapshot_sender_receive(struct snapshot_sender *tx, const struct peer *peer
                              const struct message *m)
 {
     struct source *s = &tx->sources[peer->slot];
-    bool known = s->incarnation == peer->incarnation && s->id == m->ctx;
-    if ((s->busy && !known) || (s->incarnation == peer->incarnation && m->ctx < s->id)) {
+    const struct chunk_ask ask = chunk_ask_of(m);
+    bool known = s->incarnation == peer->incarnation && s->id == ask.transfer;
+    if ((s->busy && !known) || (s->incarnation == peer->incarnation && ask.transfer < s->id)) {
         return;
     }
-    if (!known && m->last == 0) {
+    if (!known && ask.written == 0) {
         source_begin(tx, peer, m);
     } else if (known && s->active) {
-        source_answer(tx, peer, m);
+        source_answer(tx, peer, ask);
     } else {
         struct message *reply = mailbox_message(tx->mailbox, MSG_REPLICA_CHUNK, peer->id);
-        reply->ctx = m->ctx;
-        reply->last = m->last;
-        reply->reject = true;
+        const struct chunk_head head = {.transfer = ask.transfer,
+                                        .number = ask.written,
+                                        .unknown = true};
+        chunk_head_pack(head, reply);
         mailbox_send(tx->mailbox, reply);
     }
     s->asked_us = tx->ctx->now_us;

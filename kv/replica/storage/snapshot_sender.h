@@ -7,14 +7,8 @@
  * messages: it sends a chunk again only if the receiver asks for that.
  *
  * The first chunks hold the stop-signs that the receiver lacks. The others hold rows of the state
- * database as it was when the receiver first asked.
- *
- *     type       fields
- *     CHUNK_ASK  ctx = the transfer; last = how many chunks are written; commit = 1 if the receiver
- *                takes a window; hint = the number of a probe; reject: the chunk in pos is lost
- *     CHUNK      ctx; last = its number; pos, epoch = the label; entries = stop-signs or rows;
- *                commit = 1 in the last one; reject: the transfer is unknown
- *     CHUNK      without entries, it answers the probe in hint; last = how many were sent before it
+ * database as it was when the receiver first asked. The messages are struct chunk_ask and struct
+ * chunk_head in replica_messages.h.
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_SENDER_H
 #define SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_SENDER_H
