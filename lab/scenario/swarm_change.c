@@ -162,7 +162,7 @@ void swarm_aim_at_snapshot(struct swarm *w, uint64_t at_us)
 
 /* Under load a node only catches up if the logs outlast a transfer. So in liveness mode they hold
  * the calls of some election time-outs, and snapshots travel as fast as in production. */
-static void shorten_logs(struct swarm *w)
+void swarm_shorten_logs(struct swarm *w)
 {
     struct scenario *s = w->s;
     uint64_t think_us = (s->think.min + s->think.max) / 2;
@@ -186,7 +186,7 @@ void swarm_snapshots(struct swarm *w)
     if (!swarm_chance(w, SNAPSHOTS_PERCENT)) {
         return;
     }
-    shorten_logs(w);
+    swarm_shorten_logs(w);
     if (w->s->nodes < 3 || w->reserved_us != 0) {
         return;
     }

@@ -105,6 +105,8 @@ void swarm_aim(struct swarm *w, uint64_t at_us);
 
 /* Short logs, nodes that fall behind them, and faults of their snapshots; often none. */
 void swarm_snapshots(struct swarm *w);
+/* Makes the logs short, and snapshots travel in many chunks. */
+void swarm_shorten_logs(struct swarm *w);
 /* A fault at the sender or the receiver of a chunk, or around the switch to the snapshot. */
 void swarm_aim_at_snapshot(struct swarm *w, uint64_t at_us);
 /* Sometimes gives the nodes a memory plan. Comes after the snapshots and the API. */

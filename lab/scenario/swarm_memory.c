@@ -11,7 +11,6 @@
 static void need_the_straggler(struct swarm *w)
 {
     const uint32_t nodes = w->s->nodes;
-    const uint32_t absent = (nodes - 1) / 2;
     uint32_t order[SCENARIO_NODES_MAX];
     swarm_shuffle(w, order);
     struct scenario_step step = {.kind = STEP_CRASH, .a = order[0]};
@@ -20,20 +19,20 @@ static void need_the_straggler(struct swarm *w)
     swarm_emit(w, step);
     step.at_us += step.for_us;
     step.for_us = swarm_draw(w, 10 * w->election_us, 30 * w->election_us);
-    for (uint32_t i = 1; i <= absent; i++) {
+    for (uint32_t i = 1; i <= (nodes - 1) / 2; i++) {
         step.a = order[i];
         swarm_emit(w, step);
     }
     for (uint64_t i = swarm_draw(w, 0, 2); i > 0; i--) {
         swarm_aim_at_snapshot(w, step.at_us);
     }
-    if (swarm_chance(w, 67)) { /* every possible sender fails in the middle of the snapshot */
-        step.when.kind = WHEN_CHUNK_ARRIVES;
-        step.for_us = swarm_draw(w, 1, 6 * w->election_us);
-        for (uint32_t i = absent + 1; i < nodes; i++) {
-            step.a = order[i];
-            swarm_emit(w, step);
-        }
+    /* The sender stops after its first chunk, for longer than the receiver waits. */
+    if (swarm_chance(w, 67)) {
+        step.kind = STEP_PAUSE;
+        step.a = SCENARIO_NODE_IT;
+        step.when = (struct scenario_when) {.kind = WHEN_CHUNK_LEAVES, .times = 2};
+        step.for_us = swarm_draw(w, 5 * w->election_us, 8 * w->election_us);
+        swarm_emit(w, step);
     }
 }
 
@@ -49,8 +48,19 @@ void swarm_memory(struct swarm *w)
     }
     /* Liveness asks for answers in time, so calls must not wait for the pools. */
     o[OPTION_MEMORY_POOLS] =
-        s->mode == SCENARIO_LIVENESS ? 1 << 22 : swarm_magnitude(w, 1 << 8, 1 << 13);
-    if (short_logs && s->nodes >= 3 && w->reserved_us == 0 && !swarm_is_calm(w)) {
+        s->mode == SCENARIO_LIVENESS ? 1 << 22 : swarm_magnitude(w, 1 << 8, 1 << 12);
+    if (s->nodes < 3 || w->reserved_us != 0 || swarm_is_calm(w)) {
+        return;
+    }
+    /* Short logs come with small messages, which large values would not fit into. */
+    const bool small_values = o[OPTION_GRPC] == 0 && s->value.max < 1 << 10;
+    if (small_values) {
+        swarm_shorten_logs(w);
+    }
+    if (small_values && s->mode == SCENARIO_SAFETY) { /* even a small state takes many chunks */
+        o[OPTION_MESSAGE_BYTES] = swarm_magnitude(w, 256, 1024);
+    }
+    if (small_values || short_logs) {
         need_the_straggler(w);
     }
 }
