@@ -47,16 +47,19 @@ $(OUT)/commit: FORCE
 # The standard situations, or ALL scripts, on every engine. Real processes run in real time.
 TRIALS ?= $(if $(ON_PROCESSES),$(if $(filter-out 0,$(ALL)),1,2),$(if $(filter-out 0,$(ALL)),6,10))
 ON_PROCESSES = $(filter-out 0,$(REAL))
+# Each kind of comparison keeps its own page. Programs find the data of the last one in compare.json and compare.csv.
+COMPARISON = $(BIN)/compare$(if $(ON_PROCESSES),-real)$(if $(filter-out 0,$(call typed,CLASSIC)),-classic)
+PUBLISH_COMPARISON = $(if $(filter-out $(BIN)/compare,$(COMPARISON)), \
+  trap 'for kind in json csv; do [ ! -e $(COMPARISON).$$kind ] || cp -p $(COMPARISON).$$kind $(BIN)/compare.$$kind; done' EXIT;)
 compare:
 	$(if $(STORE),$(if $(ON_PROCESSES),,$(error STORE needs real processes: add REAL=1)))
 	@scripts/install-deps $(if $(ON_PROCESSES),,--only Chart.js)
 	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim $(if $(ON_PROCESSES),$(BIN)/synod $(SHIM))
-	@$(BIN)/synod-sim compare $(if $(filter-out 0,$(ALL)),,--situations) --trials $(TRIALS) \
-	  --output $(BIN)/compare$(if $(ON_PROCESSES),-real)$(if $(filter-out 0,$(call typed,CLASSIC)),-classic) \
-	  $(if $(filter-out 0,$(call typed,CLASSIC)),--classic) \
+	@$(PUBLISH_COMPARISON) $(BIN)/synod-sim compare $(if $(filter-out 0,$(ALL)),,--situations) --trials $(TRIALS) \
+	  --output $(COMPARISON) $(if $(filter-out 0,$(call typed,CLASSIC)),--classic) \
 	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real) $(if $(STORE),--store '$(STORE)')
 
-# test-long checks only the README's table, and release-check all that are simulated.
+# The simulated figures in the README and the manual are what this source measures.
 check-doc-figures:
 	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim
 	@SYNOD_SIM=$(BIN)/synod-sim scripts/doc-figures --check
