@@ -154,10 +154,12 @@ static void print_downtime(const struct story *story, const struct run_result *r
     }
     if (s->steps_count > 0 && s->steps[0].at_us < scenario_warm_up_us(s)) {
         report_time(scenario_warm_up_us(s), total);
-        (void) fprintf(out, "             this leaves out the warm-up, which ends at %s\n",
+        (void) fprintf(out, "             %s out the warm-up, which ends at %s\n",
+                       has_probes(story) && !pause_is_judged(story, r) ? "both times leave"
+                                                                       : "this leaves",
                        total);
     }
-    if (r->stranded) {
+    if (r->stranded && s->early_timeout_us == 0) { /* With that timeout, most clients move on. */
         (void) fprintf(out,
                        "  note       clients spent most of a fault waiting at an unreachable node;"
                        "\n             %s in the line `clients` moves them on, but can hide"

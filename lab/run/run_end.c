@@ -166,8 +166,9 @@ static void begin_drain(struct run *r)
 static void check_gap(struct run *r)
 {
     uint64_t write_us = r->outages->stall.write_us;
-    if (write_us != 0 && write_us < r->length_us) {
-        r->result->gap_us = u64_max(r->result->gap_us, r->length_us - write_us);
+    uint64_t since_us = write_us != 0 ? write_us : scenario_workload_us(r->scenario);
+    if (since_us < r->length_us) {
+        r->result->gap_us = u64_max(r->result->gap_us, r->length_us - since_us);
     }
     availability_conclude(r->availability);
 }

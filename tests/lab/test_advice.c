@@ -71,8 +71,8 @@ TEST(test_advice_says_when_a_pause_comes_from_the_election_timeout)
     rows[PAUSE].means[1] = 600 * MS;
     expect_advice(rows, "Choose A over B for shorter pauses with a cut.");
     rows[HASTY].shown = false;
-    expect_advice(rows, "Choose A over B for shorter pauses (unless the election timeout is 150 "
-                        "ms) with a cut.");
+    expect_advice(rows, "Choose A over B for shorter pauses (depending on the election timeout) "
+                        "with a cut.");
 }
 
 static bool names_a_winner(const struct comparison *c)

@@ -147,3 +147,18 @@ def test_advice_on_a_ring_names_the_calls_that_raft_leaves_unanswered():
         expect(sim("compare", file, "-e", "paxos,raft", "--trials", 10, "--no-output"), GREEN).stdout.split()
     )
     assert "times as many answered calls" in text and "Choose Raft" not in text, text
+
+
+def test_run_in_which_no_write_is_answered_in_time_has_a_pause_of_its_whole_length():
+    file = write("first.fault", "length 5s\nat 0 partition 1 | 2 | 3\n")
+    assert pause_ms(expect(sim("run", file, "-e", "raft"), USAGE).stdout) == 5000
+
+
+def test_pause_that_began_in_the_warm_up_says_so():
+    file = write("first.fault", "length 6s\nat 0 partition 1 | 2 | 3 for 3s\n")
+    expect(sim("run", file, "-e", "raft"), GREEN, "both times leave out the warm-up")
+
+
+def test_default_clients_get_no_advice_to_change_them():
+    file = write("first.fault", "length 8s\nat 3s isolate follower for 4s\n")
+    assert "sticky" not in expect(sim("run", file, "-e", "raft"), GREEN).stdout

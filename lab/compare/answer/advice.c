@@ -90,7 +90,7 @@ static void describe(const struct advice_row *rows, uint32_t count, uint32_t sid
     bool outlasts_election = wins > 0 && won[0]->situation.kind == SITUATION_ELECTION &&
                              won[0]->situation.measure == MEASURE_PAUSE;
     if (outlasts_election && hasty != NULL && !advice_wins(hasty, side)) {
-        text_add(&text, " (unless the election timeout is 150 ms)");
+        text_add(&text, " (depending on the election timeout)");
     }
     (void) snprintf(gains, GAINS_SIZE, "%.*s", (int) text.size,
                     text.size > 0 ? (const char *) text.data : "");

@@ -173,12 +173,16 @@ void screen_faults(const struct ranking *r, struct table *t)
     if (situation_is_standard(o)) {
         text_add(&text, " They time out after 500 ms. The 2 of 5 include the leader, which in "
                         "Basic Paxos means node 1. A dash: nothing to measure.");
+        if (situation_find(o, "five-regions-fixed-leader") < o->scripts_count) {
+            text_add(&text, " The regions get 50 calls/s.");
+        }
     } else {
         text_add(&text, " A dash means that a run had no probes or no such calls, or that most of "
                         "its puts failed.");
     }
     if (r->judges) {
         text_add(&text, " " SCREEN_MARKS_TEXT, ranking_title(o->engines[r->reference]));
+        text_add(&text, " Other gaps may be chance or our settings.");
     }
     table_note(t, "%.*s", (int) text.size, (const char *) text.data);
     buf_release(&text);
