@@ -153,6 +153,12 @@ fail(struct buf *error, const char *who, const char *format, ...)
 
 #define DASH_ADVICE "put -- before an argument that starts with a dash, and all flags before the --"
 
+/* What `put` has taken for a flag may have been meant as its value. */
+static const char *value_advice(const char *who)
+{
+    return strcmp(who, "synod put") == 0 ? " " DASH_ADVICE ";" : "";
+}
+
 /* Returns advice for a flag that people know from other programs, or NULL. */
 static const char *habit_advice(const char *who, const struct cli_flag *flags, uint32_t count,
                                 const char *name)
@@ -190,21 +196,22 @@ static int bad_flag(const char *who, const struct cli_flag *flags, uint32_t coun
     const char *names[CLI_FLAGS_MAX];
     char name[64] = {'-', (char) optopt};
     if (flag != NULL && returned == ':') {
-        return fail(error, who, "--%s needs a value: --%s %s;", flag->name, flag->name,
-                    flag->argument);
+        return fail(error, who, "--%s needs a value: --%s %s;%s", flag->name, flag->name,
+                    flag->argument, value_advice(who));
     }
     if (optopt == 0) { /* a longer word is cut and then resembles nothing */
         (void) snprintf(name, sizeof name, "%.*s", (int) strcspn(word, "= \n"), word);
     }
     const char *advice = habit_advice(who, flags, count, name);
     if (advice != NULL) {
-        return fail(error, who, "unknown flag %s; %s;", name, advice);
+        return fail(error, who, "unknown flag %s; %s;%s", name, advice,
+                    strcmp(advice, DASH_ADVICE) == 0 ? "" : value_advice(who));
     }
     for (uint32_t i = 0; i < count; i++) {
         names[i] = flags[i].name;
     }
     const char *meant = suggest(name + strspn(name, "-"), names, count);
-    const char *value = strcmp(who, "synod put") == 0 ? " " DASH_ADVICE ";" : "";
+    const char *value = value_advice(who);
     return meant == NULL
                ? fail(error, who, "unknown flag %s;%s", name, value)
                : fail(error, who, "unknown flag %s; did you mean --%s?%s", name, meant, value);
@@ -330,6 +337,10 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
         const struct cli_flag *flag = find_flag(flags, flags_count, value);
         ASSERT(flag != NULL);
         int err = set_value(who, flag, optarg, &args.values[flag - flags], error);
+        const bool one_word = optarg != argv[optind - 1]; /* -wide is read as -w ide. */
+        if (err != OK && one_word && value_advice(who)[0] != '\0') {
+            return TEXT_FAIL(error, err, "; " DASH_ADVICE);
+        }
         if (err != OK) {
             return err;
         }
