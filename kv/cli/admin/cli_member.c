@@ -92,6 +92,37 @@ static void print_room(struct cli *cli, const char *when, const Api__Room *room)
     }
 }
 
+/* Says what is left to do after a member has got new addresses. A running node learns them, but a
+ * stopped one would listen at the old ones, where nobody can tell it. */
+static void print_move(struct cli *cli, const struct order *o)
+{
+    const Api__ConfigurationMember *now = why_member(o->after, o->request.member);
+    if (now == NULL || now->invited) {
+        return;
+    }
+    cli_print(cli, "%s --listen-peer %s --listen-client %s\n",
+              why_hears(o->member)
+                  ? "Restart that node, so that it listens there. If it still uses the old "
+                    "addresses then, add:"
+                  : "Restart that node with these flags added:",
+              now->peer, now->client);
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        const char *endpoint = cli_without_scheme(cli->endpoints[i]);
+        if (strcmp(endpoint, o->member->client) == 0 && strcmp(endpoint, now->client) != 0) {
+            cli_print(cli, "After that, commands need %s instead of %s in --endpoints or "
+                           "$SYNOD_ENDPOINTS.\n", now->client, endpoint);
+        }
+    }
+    for (size_t i = 0; i < o->after->n_members; i++) {
+        const Api__ConfigurationMember *m = o->after->members[i];
+        if (m->invited && strcmp(now->peer, o->member->peer) != 0) {
+            cli_advise(cli, cli_format(cli, "The join command of %s may have the old address; "
+                                            "'synod member replace %u' prints a new one.",
+                                       why_name(m, &cli->arena), m->id));
+        }
+    }
+}
+
 static void print_change(struct cli *cli, const struct order *o)
 {
     const Api__ConfigurationMember *new = why_member(o->after, o->after->member);
@@ -111,13 +142,9 @@ static void print_change(struct cli *cli, const struct order *o)
     }
     print_room(cli, "before:", o->after->before);
     print_room(cli, "after:", o->after->after);
-    const Api__ConfigurationMember *now = why_member(o->after, o->request.member);
     if (o->request.kind == API__CHANGE_REQUEST__KIND__UPDATE && !o->request.dry_run &&
-        now != NULL && !now->invited &&
         (o->request.peer[0] != '\0' || o->request.client[0] != '\0')) {
-        cli_print(cli,
-                  "Restart that node with these flags added: --listen-peer %s --listen-client %s\n",
-                  now->peer, now->client);
+        print_move(cli, o);
     }
 }
 
@@ -390,8 +417,9 @@ const struct cli_command cli_member_update = {
     .summary = "change the addresses, the name or the leader priority of a member",
     .description =
         "Use this when a node moves with its data. Stop the node, run this command, and start the\n"
-        "node with the flags that it prints. The other members connect to the new address\n"
-        "immediately, regardless of their configuration files.\n\n"
+        "node with the flags that it prints. A node that runs during the change needs only a\n"
+        "restart. The other members connect to the new address immediately, regardless of their\n"
+        "configuration files.\n\n"
         "Changing a priority needs no restart. It overrides the priority in the member's\n"
         "configuration file until you give '--priority file'. The default is 0.\n",
     .examples = "  synod member update n2 --peer 10.0.1.2:2380 --client 10.0.1.2:2379\n"
