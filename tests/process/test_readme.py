@@ -86,7 +86,7 @@ def test_start_a_cluster_and_break_it(terminal, engine, nodes):
         breaking = {
             "Basic Paxos refuses: it has no leader": ({REFUSED}, "") if engine == "paxos" else ({OK}, r"n1\) leads"),
             "the logs differ, as below": ({OK}, r"(?m)^ +\d+ .*     \S+ put color=blue|\((open|promised .*)\)"),
-            "n1 takes over the majority's log": ({OK}, "put color=blue"),
+            "n1 soon takes over the majority's log": ({OK}, "put color=blue"),  # test_log.py waits for that.
             "n1 is now a minority": ({OK}, ""),
             "fails: n1 has no quorum": ({REFUSED, UNKNOWN}, ""),
             "the others still serve": ({OK}, "^OK\n$"),

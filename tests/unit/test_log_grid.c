@@ -83,6 +83,12 @@ TEST(test_log_grid_hostile_texts_cannot_steer_the_terminal)
     assert_non_null(strstr(text, "b1.2 \\x1b[2J\\n +2 (open)"));
 }
 
+TEST(test_log_grid_explains_a_placeholder)
+{
+    slots[1].value = PB_TEXT("placeholder");
+    assert_non_null(strstr(printed(), "placeholder: an empty"));
+}
+
 TEST(test_log_grid_narrower_than_a_column_shows_every_member)
 {
     cli.columns = 3;

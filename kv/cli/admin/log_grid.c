@@ -206,6 +206,7 @@ static void print_legend(struct cli *cli, const struct log_grid *grid)
     const char *ballot = NULL;
     bool open = false;
     bool batch = false;
+    bool placeholder = false;
     for (const struct log_column *c = grid->columns; c < grid->columns + grid->count; c++) {
         for (uint32_t row = 0; c->log != NULL && row < grid->rows; row++) {
             const Api__LogSlot *s = c->slots[row];
@@ -215,10 +216,11 @@ static void print_legend(struct cli *cli, const struct log_grid *grid)
                 ballot = epoch[0] == 'b' && strchr(epoch, '.') != NULL ? epoch : ballot;
                 open |= s->value[0] != '\0' && !s->committed;
                 batch |= s->commands > 1;
+                placeholder |= strcmp(s->value, "placeholder") == 0;
             }
         }
     }
-    const char *notes[4];
+    const char *notes[5];
     size_t count = 0;
     if (term != NULL) {
         notes[count++] = cli_format(cli, "%.30s: term %.30s", term, term + 1);
@@ -234,6 +236,9 @@ static void print_legend(struct cli *cli, const struct log_grid *grid)
     }
     if (open) {
         notes[count++] = "open: not known to be committed";
+    }
+    if (placeholder) {
+        notes[count++] = "placeholder: an empty write, usually for one that has timed out";
     }
     if (count > 0) {
         cli_advise(cli, cli_join(cli, notes, count, "; "));

@@ -94,9 +94,11 @@ class LogGrid {
         fill(table.tBodies[0], rows, JSON.stringify, row => this.makeRow(row));
         const epochs = this.cluster.view.known.engine === 'raft' ? 't2 is term 2'
                                                                  : 'b5.3 is round 5 of node 3';
+        const placeholder = rows.flat(2).includes('placeholder') ?
+            ' A placeholder is an empty write, usually for one that has timed out.' : '';
         say($('notation'), rows.length === 0 ? 'No slots to show.' :
             'A cell spans the members that agree. If it is filled, they know that it is ' +
-            `committed. ${epochs}, and +4 counts further commands.`);
+            `committed. ${epochs}, and +4 counts further commands.${placeholder}`);
     }
 
     makeRow([index, ...cells]) {
