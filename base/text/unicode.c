@@ -4,6 +4,7 @@
 #include "base/text/unicode.h"
 
 #include "base/mem.h"
+#include "base/text/json.h"
 
 enum {
     SURROGATE_HIGH = 0xd800,
@@ -25,6 +26,20 @@ enum unicode_encoding unicode_detect(struct bytes text)
         return UNICODE_UTF16_BE;
     }
     return UNICODE_UTF8;
+}
+
+size_t unicode_get(struct bytes text, uint32_t *ret_code_point)
+{
+    uint32_t tail = 0;
+    for (size_t size = 1; size <= 4 && size <= text.size; size++) {
+        tail = size == 1 ? 0 : tail << 6 | (text.data[size - 1] & 0x3fU);
+        if (json_is_utf8(bytes_of(text.data, size))) {
+            *ret_code_point = (text.data[0] & (0xffU >> size)) << 6 * (size - 1) | tail;
+            return size;
+        }
+    }
+    *ret_code_point = 0;
+    return 0;
 }
 
 size_t unicode_put(uint8_t *to, uint32_t code_point)

@@ -17,6 +17,10 @@ enum unicode_encoding { UNICODE_UTF8, UNICODE_UTF16_LE, UNICODE_UTF16_BE };
  * UTF-16. Everything else counts as UTF-8. */
 enum unicode_encoding unicode_detect(struct bytes text);
 
+/* Reads the UTF-8 character that the text begins with, and returns its size, or 0 if it is invalid.
+ */
+size_t unicode_get(struct bytes text, uint32_t *ret_code_point);
+
 /* Writes the code point as UTF-8 and returns the number of bytes, which is at most 4. */
 size_t unicode_put(uint8_t *to, uint32_t code_point);
 

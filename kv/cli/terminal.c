@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/text/json.h"
 #include "base/text/text.h"
 #include "base/text/unicode.h"
 
@@ -21,29 +20,19 @@ uint32_t terminal_columns(int fd)
     return ioctl(fd, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : UINT16_MAX;
 }
 
-/* Returns the size of the UTF-8 character that the text begins with, or 0 if it is invalid. */
-static size_t character_size(struct bytes text)
-{
-    for (size_t size = 1; size <= 4 && size <= text.size; size++) {
-        if (json_is_utf8(bytes_of(text.data, size))) {
-            return size;
-        }
-    }
-    return 0;
-}
-
 void terminal_escape(struct buf *out, struct bytes text, enum terminal_text kind)
 {
     while (text.size > 0) {
-        const size_t size = character_size(text);
+        uint32_t code_point;
+        const size_t size = unicode_get(text, &code_point);
         const uint8_t c = text.data[0];
         const bool layout = c == '\n' || c == '\t';
         if (layout && kind == TERMINAL_WORD) {
             text_add(out, "\\%c", c == '\n' ? 'n' : 't');
         } else if (size == 0 || c == 0x7f || (c < ' ' && !layout)) {
             text_add(out, kind == TERMINAL_JSON ? "\\u%04x" : "\\x%02x", c);
-        } else if (size == 2 && c == 0xc2 && text.data[1] < 0xa0) { /* These are the C1 controls. */
-            text_add(out, "\\u%04x", text.data[1]);
+        } else if (size == 2 && code_point < 0xa0) { /* These are the C1 controls. */
+            text_add(out, "\\u%04x", code_point);
         } else {
             ERR_IGNORE(buf_append(out, text.data, size));
         }
@@ -64,11 +53,8 @@ static size_t take_character(struct bytes *text)
         {0xfe30, 0xfe6f, 2},   {0xff00, 0xff60, 2}, {0xffe0, 0xffe6, 2}, {0x1f300, 0x1faff, 2},
         {0x20000, 0x3fffd, 2},
     };
-    const size_t size = u64_max(character_size(*text), 1);
-    uint32_t code_point = text->data[0] & (0xffU >> size);
-    for (size_t i = 1; i < size; i++) {
-        code_point = code_point << 6 | (text->data[i] & 0x3fU);
-    }
+    uint32_t code_point;
+    const size_t size = u64_max(unicode_get(*text, &code_point), 1);
     *text = bytes_after(*text, size);
     for (size_t i = 0; i < ARRAY_SIZE(ranges) && size > 1; i++) {
         if (code_point >= ranges[i].first && code_point <= ranges[i].last) {
