@@ -557,7 +557,10 @@ static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m
         findings_add(
             list, FINDING_WARNING, who,
             "invited, but no node has joined yet; run the command that 'synod member add' printed, "
-            "or, after etcdctl's, 'synod serve --join' with its peer address");
+            "or, after etcdctl's, 'synod serve --join' with its peer address; if a member has "
+            "moved since, the old command is outdated, and 'synod member replace %u' prints a new "
+            "one",
+            m->id);
     } else if (r.heard && m->client[0] == '\0') {
         findings_add(list, FINDING_WARNING, who,
                      "connected, but the client address is not known yet; add it to --endpoints "
@@ -655,19 +658,27 @@ static void add_findings(Api__WhyResponse *response, const struct findings *list
     }
 }
 
-/* A node has no cluster id before its bootstrap. If the cluster of `witness` does not list it under
- * its id and name, it waits for another cluster, so its view gets a warning and stops counting. */
+bool why_is_outsider(const struct why_view *view, const struct why_view *witness)
+{
+    if (view->known == NULL || why_has_begun(view) || !why_has_begun(witness)) {
+        return false;
+    }
+    if (view->known->number > 0) {
+        return false; /* It is joining, and the witness may not have heard of that yet. */
+    }
+    const Api__ConfigurationMember *self = why_member(view->known, view->known->node);
+    const Api__ConfigurationMember *listed = why_member(witness->known, view->known->node);
+    return self != NULL && (listed == NULL || strcmp(listed->name, self->name) != 0);
+}
+
+/* The view of an outsider gets a finding, and stops counting. */
 static void drop_outsiders(struct findings *list, struct why_views *views,
                            const struct why_view *witness)
 {
     for (struct why_view *v = views->at; v < views->at + views->count; v++) {
-        if (v->known == NULL || why_has_begun(v) || !why_has_begun(witness)) {
-            continue;
-        }
-        const Api__ConfigurationMember *self = why_member(v->known, v->known->node);
-        const Api__ConfigurationMember *listed = why_member(witness->known, v->known->node);
-        if (self != NULL && (listed == NULL || strcmp(listed->name, self->name) != 0)) {
-            findings_add(list, FINDING_WARNING, why_name(self, list->arena),
+        if (why_is_outsider(v, witness)) {
+            findings_add(list, FINDING_PROBLEM,
+                         why_name(why_member(v->known, v->known->node), list->arena),
                          "not a member of this cluster, and waiting to bootstrap another; the "
                          "node's log says what it waits for");
             v->known = NULL;

@@ -66,6 +66,10 @@ struct Api__WhyResponse *why_explain(const struct why_views *given, struct arena
 /* Whether the cluster of the node with this view has begun. */
 bool why_has_begun(const struct why_view *view);
 
+/* Whether the node waits to bootstrap another cluster than that of `witness`. It has no cluster id
+ * yet, so this goes by whether that cluster lists it under its id and name. */
+bool why_is_outsider(const struct why_view *view, const struct why_view *witness);
+
 /* Says what the bootstrap waits for, at a node whose cluster has not begun. */
 const char *why_not_begun(const struct why_view *view);
 

@@ -141,6 +141,13 @@ const char *why_cause(const struct why_views *views, struct arena *arena)
     struct scene s = {.views = views, .arena = arena, .who = why_name(self, arena)};
     sort_voters(&s);
     if (!why_has_begun(own)) {
+        for (uint32_t i = 0; i < s.missing.count; i++) {
+            const Api__ConfigurationMember *m = s.missing.at[i];
+            if (strstr(m->link_error, WHY_OLD_DATA) != NULL) {
+                return text_in(arena, "%s cannot bootstrap with %s: %.300s", s.who,
+                               why_name(m, arena), m->link_error);
+            }
+        }
         return s.missing.count == 0
                    ? why_not_begun(own)
                    : text_in(arena, "%s, but %s", why_not_begun(own), tell_missing(&s));

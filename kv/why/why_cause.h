@@ -6,6 +6,9 @@
 
 #include "kv/why/why.h"
 
+/* A link error has these words if the other node has the data of an older cluster. */
+#define WHY_OLD_DATA "has the data of a cluster"
+
 /* Returns a clause from the arena, such as "n1 is cut off from n2 and n3, so it has no quorum", or
  * NULL if the views show no cause. The first view is that of the node that got the call, and the
  * rest are those of the other members that have responded. Every view must count. */

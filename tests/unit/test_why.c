@@ -293,6 +293,9 @@ TEST(test_why_node_that_waits_for_another_cluster_is_named)
     assert_string_equal(findings_of(&views), "");
     KNOWN(views, 5)->members[0]->name = PB_TEXT("other");
     assert_has(findings_of(&views), "other: not a member of this cluster");
+    assert_true(why_explain(&views, &arena)->findings[0]->problem);
+    KNOWN(views, 5)->number = 1; /* Only a node that joins knows a later configuration. */
+    assert_false(why_is_outsider(&views.at[5], &views.at[0]));
 }
 
 TEST(test_why_loopback_counts_only_beside_another_kind_of_address)
