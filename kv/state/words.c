@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "base/text/unicode.h"
 #include "consensus/consensus.h"
 #include "kv/state/state_internal.h"
 #include "proto/pb.h"
@@ -18,15 +19,36 @@ enum { DECODE_CHUNK = 16 * 1024, DECODE_MAX = 1 << 30, BYTES_SAID = 32 };
 
 /* ---- Bytes ---- */
 
+/* Controls, marks of direction, and characters that look like a space or like nothing are not. */
+static bool is_printable(uint32_t code_point)
+{
+    static const uint32_t hidden[][2] = {
+        {0, 0x1f},        {0x7f, 0xa0},     {0xad, 0xad},        {0x61c, 0x61c},   {0x180e, 0x180e},
+        {0x2000, 0x200f}, {0x2028, 0x202f}, {0x205f, 0x206f},    {0x3000, 0x3000}, {0x3164, 0x3164},
+        {0xfeff, 0xfeff}, {0xfff0, 0xffff}, {0xe0000, 0x10ffff},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(hidden); i++) {
+        if (code_point >= hidden[i][0] && code_point <= hidden[i][1]) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void words_quoted(struct buf *out, struct bytes bytes)
 {
     SAY("\"");
-    for (size_t i = 0; i < bytes.size && i < BYTES_SAID; i++) {
-        const uint8_t c = bytes.data[i];
-        if (c < ' ' || c > '~') {
-            SAY("\\x%02x", c);
+    for (size_t i = 0; i < bytes.size && i < BYTES_SAID;) {
+        uint32_t c;
+        const size_t size = unicode_get(bytes_after(bytes, i), &c);
+        if (size == 0 || !is_printable(c)) {
+            SAY("\\x%02x", bytes.data[i++]);
+        } else if (i + size > BYTES_SAID || size > out->size_max - out->size) {
+            break; /* Half a character would not be valid UTF-8. */
         } else {
-            SAY("%s%c", c == '"' || c == '\\' ? "\\" : "", c);
+            SAY("%s%.*s", c == '"' || c == '\\' ? "\\" : "", (int) size,
+                (const char *) bytes.data + i);
+            i += size;
         }
     }
     SAY("\"");

@@ -1,7 +1,7 @@
 /*
  * words.h - what a slot of the log holds, in a few words for `synod log` and `synod inspect`.
  *
- * The functions append printable ASCII, and leave out what does not fit into `out`. They cut long
+ * The functions append printable UTF-8, and leave out what does not fit into `out`. They cut long
  * keys and values. The words never hold a password, a hash of one, or a key of the cluster.
  */
 #ifndef SYNOD_KV_STATE_WORDS_H

@@ -30,7 +30,7 @@ BRISK = {"timing": {"election_ms": "2s", "heartbeat_ms": 100, "candidate_ms": 50
 def text(c, *flags, node=None):
     result = c.cli("log", *flags, node=node)
     assert result.returncode == OK and not result.stderr, result
-    return result.stdout.decode("ascii")
+    return result.stdout.decode()
 
 
 def members(c, *flags, node=None):
@@ -128,6 +128,7 @@ def test_an_isolated_proposer_of_basic_paxos_gets_only_its_own_promise(store):
         )
 
         c.command("heal")
+        assert settled(c)[slot - 1] == "put color=blue"  # n1 needs no further put to catch up.
         c.put("after", "1", node=1)
         values = settled(c)
         assert values[slot - 1] == "put color=blue" and "lease renew" not in values and "promised" not in text(c)
@@ -141,13 +142,14 @@ def test_a_hole_of_basic_paxos_is_visible():
         c.command("cut", "n3", "all")
         c.command("cut", "n2", "n3")
 
-        def holes():
+        def with_a_new_hole():
+            """n3 soon promises itself a ballot for the slot, so each look needs a new hole."""
             c.put("b", "2", node=2)
             c.put("c", "3", node=1)
-            return [s["slot"] for s in members(c)[3]["slots"] if s.keys() == {"slot"}]
+            return c
 
-        slot = wait_for(holes, "a hole")[0]
-        assert re.search(rf"^ +{slot} .* put .*\(hole\)$", text(c, "--from", slot), re.M)
+        wait_for(lambda: any(s.keys() == {"slot"} for s in members(with_a_new_hole())[3]["slots"]), "a hole")
+        wait_for(lambda: re.search(r"^ +\d+ .* put .*\(hole\)$", text(with_a_new_hole()), re.M), "its cell")
 
 
 def test_five_members_fit_80_columns_and_need_no_quorum():
@@ -245,6 +247,26 @@ def test_commands_and_changes_are_named_and_bytes_stay_text():
         table = text(c, "--from", 1)
         assert re.search(r" t\d+ compact 2\n.*? config 1: engine paxos\n.*? b\d+\.\d put a=", table, re.S), table
         assert "\x1b" not in table and "ballot with round" in table
+
+
+def test_printable_text_stays_text_and_columns_stay_aligned():
+    with Cluster(sections=STEADY) as c:
+        c.start()
+        c.put("é", "日本語")
+        c.put("long", "語" * 11)
+        c.put("odd", "\u202e\u0085\u200b".encode() + b"\xe6\x97")
+        assert [v for v in settled(c) if v != "no-op"] == [
+            'put "é"="日本語"',
+            f'put long="{"語" * 10}"... (33 bytes)',
+            r'put odd="\xe2\x80\xae\xc2\x85\xe2\x80\x8b\xe6\x97"',
+        ]
+        for pad in range(3):  # The limit on a cell's words falls on each byte of a character.
+            escaped = r"\x01" * 32
+            ops = f'mod("{escaped}") = "0"\n\nput "{escaped}" "{escaped[: 4 * 20]}{"x" * pad}"\n\nget {"語" * 10}\n\n'
+            done(c, "txn", stdin=ops)
+            assert settled(c)[-1].rstrip('"').endswith("語")
+        lines = re.sub("[日本語]", "##", text(c, "-w", "table")).splitlines()
+        assert len({line.rindex(" put ") for line in lines if re.search(r"t\d+ put ", line)}) == 1, lines
 
 
 def test_a_batch_shows_its_first_command_and_counts_the_others():
