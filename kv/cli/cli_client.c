@@ -11,6 +11,7 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/failure_cause.h"
 #include "kv/cli/terminal.h"
+#include "kv/why/why_cause.h"
 #include "net/http/grpc.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
@@ -164,6 +165,10 @@ static const char *add_cause(struct cli *cli, const struct client_result *result
         failure_cause_find(cli_client_options(cli), (uint32_t) result->endpoint, &cli->arena);
     if (cause.text != NULL) {
         text_add(text, "%.1000s; ", cause.text); /* The outcome must still fit. */
+        if (strstr(cause.text, WHY_OLD_DATA) != NULL &&
+            strstr(result->text, "'synod cluster init'") != NULL) {
+            return "the cluster is not bootstrapped"; /* The server's advice would not help. */
+        }
     }
     const bool no_leader = strcmp(result->text, REFUSAL_NO_LEADER) == 0;
     return cause.leaderless && no_leader ? "no quorum" : result->text;

@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 
+#include "kv/why/why.h"
 #include "proto/rpc.pb-c.h"
 
 static uint64_t id_of(const struct cli_node_status *row)
@@ -34,6 +35,34 @@ static const char *group_of(struct cli *cli, const struct cli_node_status *rows,
     return cli_join(cli, endpoints, count, ",");
 }
 
+/* Returns a text that names the given endpoints which wait to bootstrap another cluster, or NULL.
+ */
+static const char *tell_outsiders(struct cli *cli, const struct cli_node_status *rows,
+                                  uint32_t given)
+{
+    struct why_views views = {.count = given};
+    for (uint32_t i = 0; i < given; i++) {
+        views.at[i] = (struct why_view) {rows[i].status, rows[i].known};
+    }
+    const struct why_view *witness = why_quorum(&views).witness;
+    const char *endpoints[CLIENT_ENDPOINTS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; witness != NULL && i < given; i++) {
+        if (why_is_outsider(&views.at[i], witness)) {
+            endpoints[count++] = cli->endpoints[i];
+        }
+    }
+    if (count == 0) {
+        return NULL;
+    }
+    return cli_format(
+        cli,
+        "a cluster that is not bootstrapped waits at %s and cannot serve, and another one runs at "
+        "%s; to make them one, move the data directories of the waiting nodes aside, and add those "
+        "nodes as 'synod help member add' describes",
+        cli_join(cli, endpoints, count, ","), cli->endpoints[witness - views.at]);
+}
+
 const char *one_cluster_compare(struct cli *cli, struct cli_node_status *rows, uint32_t given)
 {
     const char *groups[CLIENT_ENDPOINTS_MAX];
@@ -60,7 +89,13 @@ const char *one_cluster_compare(struct cli *cli, struct cli_node_status *rows, u
                 (struct cli_node_status) {.outcome = CLIENT_REFUSED, .error = ONE_CLUSTER_FOREIGN};
         }
     }
-    return NULL;
+    return tell_outsiders(cli, rows, given);
+}
+
+int one_cluster_check(struct cli *cli, struct cli_node_status *rows, uint32_t given)
+{
+    const char *separate = one_cluster_compare(cli, rows, given);
+    return separate == NULL ? CLI_OK : cli_fail(cli, CLI_REFUSED, "%s", separate);
 }
 
 /* Another cluster has other revisions and leases, but its refusal has no header. So this asks the

@@ -3,7 +3,7 @@
  *
  * Nothing stops a user from listing nodes of different clusters as endpoints, and a client then
  * fails over from one set of keys to another. Each response names its cluster. An id of 0 says
- * nothing, because a node has no id before the bootstrap.
+ * nothing, because a node has no id before the bootstrap. Such a node is judged by its members.
  */
 #ifndef SYNOD_KV_CLI_ONE_CLUSTER_H
 #define SYNOD_KV_CLI_ONE_CLUSTER_H
@@ -22,6 +22,9 @@ bool one_cluster_differs(uint64_t a, uint64_t b);
  * text that names the groups and the way out. Otherwise it returns NULL, and turns the row of any
  * further endpoint at which another cluster has responded into a failure. */
 const char *one_cluster_compare(struct cli *cli, struct cli_node_status *rows, uint32_t given);
+
+/* As one_cluster_compare, but it fails with that text, and returns an exit code. */
+int one_cluster_check(struct cli *cli, struct cli_node_status *rows, uint32_t given);
 
 /* A command whose calls only make sense together passes each result here, with the header of its
  * message or NULL. If another cluster has responded than before, this returns false, and makes the

@@ -48,15 +48,22 @@ def test_nodes_that_first_ran_alone_do_not_pass_for_one_cluster():
         c[2].says("--initial-cluster lists other members, but applies only to a new cluster")
         wait_refusal(lambda: c.cli("why", node=1), REFUSED, "has the data of a cluster that began with members 1,")
 
-        for command in "why", "status", "hash":
+        for command in "why", "status", "hash", "log":
             result = c.cli(command)
             groups = rf"2 clusters respond.*: \w{{16}} at {c[2].endpoint}, \w{{16}} at {c[3].endpoint}; .*member add"
             assert result.returncode == REFUSED and re.search(groups, text_of(result)), result
         assert "serves" not in json.loads(c.cli("why", "-w", "json").stdout)
         assert len(json.loads(c.cli("status", "-w", "json").stdout)) == 3
 
-        result = c.cli("why", endpoints=c.endpoints[:2])  # n1 has no cluster id.
-        assert result.returncode == OK and "warning: n1: not a member of this cluster" in text_of(result), result
+        for command in "why", "status", "log":
+            result = c.cli(command, endpoints=c.endpoints[:2])  # n1 has no cluster id.
+            groups = f"not bootstrapped waits at {c[1].endpoint} .* another one runs at {c[2].endpoint}; .*member add"
+            assert result.returncode == REFUSED and re.search(groups, text_of(result)), result
+            assert "quorum: 1 of 1" not in text_of(result), result
+        assert c.cli("why", node=2).returncode == OK
+
+        error = wait_for(lambda: "cannot bootstrap with" in (text := text_of(put_at(c, 1)())) and text, "the cause")
+        assert "member add" in error and "nothing was done" in error and "cluster init" not in error, error
 
 
 def test_a_wiped_member_can_become_a_store_of_its_own_and_then_stands_in_for_nobody():
@@ -217,6 +224,13 @@ def test_a_store_on_loopback_is_told_how_to_grow(sh):
     assert re.search(f"{advice}\n.*'synod member replace 2'", sh(add.format("10.9.0.2")))
     assert advice in sh("synod why")
 
+    moved = sh("synod member update n1 --peer 10.9.0.1:2380 --client 10.9.0.1:2379 --timeout 20s")
+    assert "Restart that node, so that it listens there" in moved and "'synod member replace 2'" in moved
+    assert "need 10.9.0.1:2379 instead of 127.0.0.1:2379 in --endpoints" in moved
+    sh("synod cluster stop n1; synod cluster start n1")
+    assert "@10.9.0.1:2380" in sh("synod member replace 2 --endpoints 10.9.0.1:2379 --timeout 20s")
+    assert re.search("has moved since.*'synod member replace .*3", sh("synod why --endpoints 10.9.0.1:2379"))
+
 
 def test_heal_resumes_a_node_that_was_removed_while_it_was_paused():
     with LocalCluster() as c:
@@ -236,7 +250,9 @@ def test_heal_resumes_a_node_that_was_removed_while_it_was_paused():
         assert not frozen()
 
 
-@pytest.mark.parametrize("value", ["-5", "-Xms1g -Xmx2g", "--release", "-----BEGIN KEY-----\nsecret"])
+@pytest.mark.parametrize(
+    "value", ["-5", "-Xms1g -Xmx2g", "--release", "-----BEGIN KEY-----\nsecret", "-wide", "-w", "-o", "--timeout=x"]
+)
 def test_a_value_with_a_dash_gets_the_hint(value):
     result = synod("put", "k", value)
     assert result.returncode == USAGE and b"put -- before" in result.stderr and b"secret" not in result.stderr, result

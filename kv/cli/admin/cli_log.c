@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "kv/cli/admin/log_grid.h"
+#include "kv/cli/one_cluster.h"
 #include "kv/why/why.h"
 #include "net/http/grpc.h"
 #include "proto/live.pb-c.h"
@@ -108,7 +109,11 @@ static int find_members(struct query *q)
 {
     struct cli *cli = q->cli;
     struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
-    const int code = cli_ask_members(cli, rows);
+    const uint32_t given = cli->endpoints_count;
+    int code = cli_ask_members(cli, rows);
+    if (code == CLI_OK) {
+        code = one_cluster_check(cli, rows, given);
+    }
     if (code != CLI_OK) {
         return code;
     }
@@ -361,8 +366,9 @@ const struct cli_command cli_log = {
     .summary = "show the last slots of every member's log, side by side",
     .description =
         "Asks each member for its copy of the replicated log, so it needs no quorum. While auth\n"
-        "is on, it needs root. The exit code is 0 if any member shows its log. For the messages\n"
-        "that the nodes print, see 'synod cluster logs'.\n\n"
+        "is on, it needs root. The exit code is 0 if any member shows its log, unless the\n"
+        "endpoints belong to different clusters. For the messages that the nodes print, see\n"
+        "'synod cluster logs'.\n\n"
         "A cell has the term (t2) or ballot (b5.3 is round 5 of node 3), and the slot's first\n"
         "command; +4 counts the others. Terms and rounds start again after each 'config' entry.\n"
         "Under Basic Paxos, a node that restarts skips up to 1,024 rounds, so that it never\n"

@@ -335,8 +335,7 @@ static int check_endpoints(struct cli *cli)
     if (code != CLI_OK) {
         return code;
     }
-    const char *separate = one_cluster_compare(cli, rows, cli->endpoints_count);
-    return separate == NULL ? CLI_OK : cli_fail(cli, CLI_REFUSED, "%s", separate);
+    return one_cluster_check(cli, rows, cli->endpoints_count);
 }
 
 static int run_hash(struct cli *cli, const struct cli_args *args)
