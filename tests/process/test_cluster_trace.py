@@ -109,9 +109,9 @@ def test_a_real_put_has_the_messages_of_a_simulated_one(nodes, tmp_path):
             syncs = [float(ms) for ms in re.findall(r"sync[ \d]*: ([\d.]+) ms", text)]
             count, rounds = messages(real).total(), 2 if engine == "paxos" else 1
             assert count == (nodes - 1) * (2 * rounds + 1) + forwarded, text
+            assert text.endswith(f"\n{count} messages and {len(syncs)} syncs\n"), text
             # An acceptor that is late may need one sync for both rounds.
-            assert nodes <= int(re.search(rf"\n{count} messages and (\d+) syncs\n$", text)[1]) <= len(syncs), text
-            assert len(syncs) <= nodes * rounds and max(syncs) > 0, text
+            assert nodes <= len(syncs) <= nodes * rounds and max(syncs) > 0, text
             assert max(map(len, text.splitlines())) <= 80, text
             assert ("#" in text.partition("seconds")[2]) == (engine != "paxos"), text
             said = {wording(line.text) for line in real}
@@ -131,12 +131,44 @@ def test_a_trace_shows_an_election_and_what_is_lost():
         assert [line.node for line in lines if line.text.startswith("* leader of")][-1] == c.wait_leader(), text
         assert any(re.fullmatch(r">\d vote", line.text) for line in lines), text
         assert re.search(rf">{old} vote_request \d+ \(lost\)", text), text
-        assert "heartbeat" not in text and "gossip" not in text
+        assert "heartbeat" not in text and "gossip" not in text and "empty append (lost)" not in text, text
+        assert f"at least {messages(lines).total()} messages" in text, text
         assert re.search(rf"Events of n{old} may be missing: .*\nat least \d+ messages", text), text
 
         get = "synod", "get", "k", "--endpoints", c[c.wait_leader()].endpoint, "--timeout", CALL_TIMEOUT
         assert "which only --all shows" in trace(c, *get)
         assert re.search(r">\d heartbeat_reply", trace(c, *get, flags=(*TIMEOUT, "--all", "--max", 5000)))
+
+
+@pytest.mark.parametrize(("engine", "kind"), [("raft", "append"), ("multipaxos", "accept")])
+def test_an_empty_message_is_drawn_only_if_it_arrives(engine, kind):
+    with LocalCluster(engine=engine, sections=STEADY) as c:
+        c.command("up", "--detach")
+        leader = c.wait_leader()
+        away = leader % 3 + 1
+        c.command("isolate", f"n{away}")
+        flags, probe, put = (*TIMEOUT, "--max", 5000, "--for", "1s"), f">{away} empty {kind}", put_at(c, leader)
+        wait_for(lambda: probe in trace(c, *put, flags=(*flags, "--all")), "the leader to ask again")
+        assert not re.search(rf">{away} (empty|{kind}(?! \d))", trace(c, *put, flags=flags))
+        heal = shlex.join([SYNOD, "cluster", "heal", "--dir", c.dir])
+        get = shlex.join([SYNOD, "get", "k", "--endpoints", c[away].endpoint, "--timeout", CALL_TIMEOUT])
+        text = trace(c, "sh", "-c", f"{heal} && {get}", flags=flags)
+        assert text.count(probe) <= text.count(f"<{leader} empty {kind}"), text
+        assert re.search(rf"\b{messages(lines_of(text)).total()} messages and", text), text
+
+
+def test_the_total_counts_the_drawn_syncs_even_if_they_ran_as_one():
+    with LocalCluster(1, "paxos") as c:
+        c.command("up", "--detach")
+        bench = f"{SYNOD}-bench", "put", "--endpoints", c[1].endpoint, "--total", "400", "--clients", "20"
+
+        def combined():
+            text = trace(c, *bench, flags=(*TIMEOUT, "--max", 5000))
+            drawn = len(re.findall(r"sync[ \d.]*: [\d.]+ ms", text))
+            assert text.endswith(f" and {drawn} syncs\n"), text
+            return (found := re.search(r"the disks did only (\d+)", text)) and int(found[1]) < drawn
+
+        wait_for(combined, "two writes to share a sync")
 
 
 def test_a_stalled_reader_delays_no_node_and_learns_what_it_has_missed():

@@ -93,8 +93,8 @@ static void label(const void *none, const struct diagram_event *e, char text[DIA
         return;
     }
     diagram_words(e, text);
-    if (e->message == MSG_RAFT_APPEND && e->entries == 0 && e->kind != TRACE_DROP) {
-        (void) snprintf(text, DIAGRAM_TEXT_MAX, "empty append");
+    if (trace_is_probe(e)) {
+        (void) snprintf(text, DIAGRAM_TEXT_MAX, "empty %s", message_name(e->message));
     } else if (e->kind == TRACE_DURABLE && e->end_us != 0) {
         char slots[48];
         (void) snprintf(slots, sizeof slots, "%.47s", text + strcspn(text, " "));
@@ -136,6 +136,10 @@ static void print_summary(const struct trace_reader *r, const struct diagram_vie
 {
     struct cli *cli = r->cli;
     bool complete = true;
+    if (r->disk_syncs < r->syncs) {
+        cli_print(cli, "Some syncs of a node ran as one, so the disks did only %" PRIu64 ".\n",
+                  r->disk_syncs);
+    }
     if (v->count < r->shown) {
         cli_print(cli, "These are the first %zu of %" PRIu64 " events; see --max.\n", v->count,
                   r->shown);
@@ -209,7 +213,8 @@ const struct cli_command cli_cluster_trace = {
         "Runs COMMAND or waits for TIME, and then draws what the nodes did, with a column\n"
         "for each. It also shows the work of other clients. A sync's time runs from the\n"
         "request of a log write until that is durable, and several writes may share a sync.\n"
-        "A message is lost if it has not arrived half a second before the trace ends.\n\n"
+        "A message is lost if it has not arrived half a second before the trace ends.\n"
+        "An empty append or accept that does not arrive counts as a heartbeat.\n\n"
         "When COMMAND ends, messages in flight get a fifth of --timeout to arrive. Ctrl-C\n"
         "ends the trace early. The exit code is that of COMMAND, which does not inherit\n"
         "--dir or --user. With users on, only root may trace.\n",

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "consensus/consensus.h"
+#include "kv/cli/one_cluster.h"
 #include "kv/cli/trace/beats.h"
 #include "kv/why/why.h"
 #include "net/http/grpc.h"
@@ -40,8 +41,17 @@ static bool is_hidden(const struct trace_reader *r, const struct diagram_event *
     return !r->all && (!diagram_shows(e) || message_is_beat(e->message));
 }
 
+bool trace_is_probe(const struct diagram_event *e)
+{
+    const bool replicates = e->message == MSG_RAFT_APPEND || e->message == MSG_PAXOS_ACCEPT;
+    return replicates && e->last == 0 && e->kind != TRACE_DROP;
+}
+
 static bool is_shown(const struct trace_reader *r, const struct diagram_event *e)
 {
+    if (!r->all && e->kind == DIAGRAM_MESSAGE && trace_is_probe(e) && e->end_us == 0) {
+        return false;
+    }
     return e->time_us >= r->begin_us && !is_hidden(r, e);
 }
 
@@ -102,7 +112,7 @@ static struct diagram_event convert(const struct traced_node *n, const Api__Trac
 static void count_event(struct traced_node *n, const struct diagram_event *e)
 {
     struct trace_reader *r = n->reader;
-    if (message_is_beat(e->message)) {
+    if (message_is_beat(e->message) || trace_is_probe(e)) {
         r->beats += e->kind == DIAGRAM_MESSAGE;
         return;
     }
@@ -117,6 +127,7 @@ static void count_event(struct traced_node *n, const struct diagram_event *e)
         n->in_flight++;
     } else if (e->kind == TRACE_RECEIVE || e->kind == TRACE_DURABLE) {
         n->in_flight--;
+        r->syncs += e->kind == TRACE_DURABLE;
     } else if (e->kind == TRACE_READ_READY && e->engine != ENGINE_PAXOS) {
         r->hides_reads = !r->all;
     }
@@ -151,7 +162,7 @@ static void take_response(struct traced_node *n, const Api__TraceResponse *respo
     if (response->recording != n->recording) {
         begin_recording(n, response);
     } else {
-        n->reader->syncs += response->log_syncs - n->log_syncs;
+        n->reader->disk_syncs += response->log_syncs - n->log_syncs;
     }
     for (size_t i = 0; i < response->n_events; i++) {
         const struct diagram_event e = convert(n, response->events[i]);
@@ -295,6 +306,7 @@ int trace_reader_start(struct trace_reader *r)
     struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
     const Api__TraceRequest request = API__TRACE_REQUEST__INIT;
     struct ProtobufCMessage *response;
+    const uint32_t given = cli->endpoints_count;
     /* A first call finds out whether this user may trace this cluster. */
     const struct cli_question question = {.path = TRACE_READ,
                                           .request = &request.base,
@@ -302,6 +314,9 @@ int trace_reader_start(struct trace_reader *r)
     int code = cli_ask(cli, &question, &response);
     if (code == CLI_OK) {
         code = cli_ask_members(cli, rows);
+    }
+    if (code == CLI_OK) {
+        code = one_cluster_check(cli, rows, given);
     }
     if (code != CLI_OK) {
         return code;
@@ -355,8 +370,8 @@ static struct diagram_event *take_oldest(struct trace_reader *r)
     return oldest == NULL ? NULL : &oldest->events[oldest->merged++];
 }
 
-/* Notes an arrival in the newest such message that is in flight. Returns false if there is none. */
-static bool match_arrival(struct trace_reader *r, const struct diagram_event *arrival)
+/* Finds the newest message in flight that fits an arrival, and sets the `end_us` of both. */
+static void match_arrival(struct trace_reader *r, struct diagram_event *arrival)
 {
     struct traced_node *sender = node_of(r, arrival->to);
     for (uint32_t back = 1; sender != NULL && back <= u64_min(sender->merged, LOOK_BACK); back++) {
@@ -366,10 +381,27 @@ static bool match_arrival(struct trace_reader *r, const struct diagram_event *ar
         const bool same = e->message == arrival->message && e->epoch == arrival->epoch;
         if (in_flight && e->to == arrival->node && same && same_slots) {
             e->end_us = arrival->time_us;
-            return true;
+            arrival->end_us = arrival->time_us;
+            if (trace_is_probe(e) && e->time_us >= r->begin_us) {
+                r->beats--;
+                r->messages++;
+                r->shown += !r->all;
+            }
+            return;
         }
     }
-    return false;
+}
+
+static void match_arrivals(struct trace_reader *r)
+{
+    for (struct diagram_event *e; (e = take_oldest(r)) != NULL;) {
+        if (e->kind == TRACE_RECEIVE) {
+            match_arrival(r, e);
+        }
+    }
+    for (uint32_t i = 0; i < r->count; i++) {
+        r->nodes[i].merged = 0;
+    }
 }
 
 /* Whether the receiver's record would show the message if it had arrived in time. */
@@ -385,8 +417,9 @@ static bool is_lost(struct trace_reader *r, const struct diagram_event *message)
 struct diagram_view trace_reader_view(struct trace_reader *r, uint32_t max)
 {
     struct diagram_view v = {.events = xmalloc(max * sizeof *v.events), .to_us = UINT64_MAX - 1};
+    match_arrivals(r);
     for (struct diagram_event *e; (e = take_oldest(r)) != NULL;) {
-        if (e->kind == TRACE_RECEIVE && match_arrival(r, e)) {
+        if (e->kind == TRACE_RECEIVE && e->end_us != 0) {
             continue;
         }
         r->shown += e->kind == TRACE_RECEIVE && is_shown(r, e);

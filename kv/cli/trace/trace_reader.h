@@ -46,8 +46,9 @@ struct trace_reader {
     uint64_t shown;
     uint64_t messages;
     uint64_t beats;
-    uint64_t syncs;
-    bool hides_reads; /* A leader has confirmed a read, which it does by heartbeats. */
+    uint64_t syncs;      /* Each log write that has become durable is drawn as a sync. */
+    uint64_t disk_syncs; /* A node combines the syncs of writes that wait together. */
+    bool hides_reads;    /* A leader has confirmed a read, which it does by heartbeats. */
 };
 
 /* Finds the members, and makes them record. The caller has set `cli` and `all`, and releases the
@@ -61,6 +62,10 @@ void trace_reader_poll(struct trace_reader *r);
 /* Polls until each member has responded again, or for at most wait_ms. With `until_quiet`, it also
  * waits until none has anything in flight or anything new to tell. */
 void trace_reader_finish(struct trace_reader *r, uint64_t wait_ms, bool until_quiet);
+
+/* Whether this is an append or accept without entries, which a node repeats until its peer replies.
+ * One that does not arrive counts as a heartbeat. One that does is drawn, to explain the reply. */
+bool trace_is_probe(const struct diagram_event *e);
 
 /* Makes a diagram of at most the first `max` events. Call it once, after the last poll. The view
  * borrows the reader's events. */
