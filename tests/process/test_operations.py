@@ -62,6 +62,7 @@ member 5 (n3) is updated in configuration ...
 before: 2 of 3 voters ready; the cluster survives 0 failures
 after:  2 of 3 voters ready; the cluster survives 0 failures
 Restart that node with these flags added: --listen-peer 10.0.0.6:2380 --listen-client 10.0.0.6:2379
+If it is running now and has no --listen flags, a plain restart is enough.
 db5$ synod serve --data-dir /var/lib/synod --listen-peer 10.0.0.6:2380 --listen-client 10.0.0.6:2379 &
 you$ until synod get greeting --endpoints 10.0.0.6:2379; do sleep 1; done
 greeting

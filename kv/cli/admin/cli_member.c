@@ -100,11 +100,9 @@ static void print_move(struct cli *cli, const struct order *o)
     if (now == NULL || now->invited) {
         return;
     }
-    cli_print(cli, "%s --listen-peer %s --listen-client %s\n",
-              why_hears(o->member)
-                  ? "Restart that node, so that it listens there. If it still uses the old "
-                    "addresses then, add:"
-                  : "Restart that node with these flags added:",
+    cli_print(cli,
+              "Restart that node with these flags added: --listen-peer %s --listen-client %s\n"
+              "If it is running now and has no --listen flags, a plain restart is enough.\n",
               now->peer, now->client);
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         const char *endpoint = cli_without_scheme(cli->endpoints[i]);
