@@ -100,7 +100,7 @@ def test_start_a_cluster_and_break_it(terminal, engine, nodes):
             assert terminal.run("build/synod get size --count-only").stdout == "0\n"
         if first == START[0]:
             comparing = {
-                "runs all three under the same faults, and writes build/compare.html": ({OK}, "Multi-Paxos|multipaxos"),
+                "runs all three under the same faults, and writes build/compare.html": ({OK}, "Basic +Multi +Raft"),
                 "switches the running cluster to another engine": ({OK}, "multipaxos"),
             }
             terminal.paste(COMPARE, comparing)
