@@ -49,9 +49,6 @@ void swarm_memory(struct swarm *w)
     /* Liveness asks for answers in time, so calls must not wait for the pools. */
     o[OPTION_MEMORY_POOLS] =
         s->mode == SCENARIO_LIVENESS ? 1 << 22 : swarm_magnitude(w, 1 << 8, 1 << 12);
-    if (s->nodes < 3 || w->reserved_us != 0 || swarm_is_calm(w)) {
-        return;
-    }
     /* Short logs come with small messages, which large values would not fit into. */
     const bool small_values = o[OPTION_GRPC] == 0 && s->value.max < 1 << 10;
     if (small_values) {
@@ -59,6 +56,10 @@ void swarm_memory(struct swarm *w)
     }
     if (small_values && s->mode == SCENARIO_SAFETY) { /* even a small state takes many chunks */
         o[OPTION_MESSAGE_BYTES] = swarm_magnitude(w, 256, 1024);
+    }
+    /* Only the faults may depend on the nodes and on other faults, and not the options. */
+    if (s->nodes < 3 || w->reserved_us != 0 || swarm_is_calm(w)) {
+        return;
     }
     if (small_values || short_logs) {
         need_the_straggler(w);
