@@ -82,7 +82,8 @@ def test_only_the_deprecation_of_protoc_c_is_hidden(tmp_path):
 def test_a_real_comparison_keeps_the_simulated_page_and_publishes_its_data(tmp_path, status):
     (tmp_path / "compare.html").write_text("simulated")
     sim = tmp_path / "synod-sim"
-    sim.write_text(f'#!/bin/sh\nuntil [ $1 = --output ]; do shift; done\nprintf real | tee $2.html $2.json >$2.csv\nexit {status}\n')
+    writes = "until [ $1 = --output ]; do shift; done; printf real | tee $2.html $2.json >$2.csv"
+    sim.write_text(f"#!/bin/sh\n{writes}\nexit {status}\n")
     sim.chmod(0o755)
     done = run("make", "compare", "REAL=1", f"BIN={tmp_path}", "BRIEF_SUBMAKE=true")
     assert (done.returncode == 0) == (status == 0), done
