@@ -90,6 +90,7 @@ static struct index_past *past_reserve(struct index *x, struct index_key *k)
     p = xrealloc(p, size);
     if (k->past == NULL) {
         p->lease = 0;
+        p->lease_changed = 0;
         p->count = 0;
         p->swept = 0;
     }
@@ -103,6 +104,9 @@ static struct index_past *past_reserve(struct index *x, struct index_key *k)
 static void past_push(struct index *x, struct index_key *k)
 {
     struct index_past *p = past_reserve(x, k);
+    if (p->count == 0) {
+        p->lease_changed = 0;
+    }
     if (k->create < 0) {
         p->revs[p->count++] = index_key_deleted(k);
         p = past_reserve(x, k);
@@ -116,9 +120,16 @@ static void past_push(struct index *x, struct index_key *k)
 
 static void key_set_lease(struct index *x, struct index_key *k, int64_t lease)
 {
-    if (k->past != NULL || lease != 0) {
-        (k->past != NULL ? k->past : past_reserve(x, k))->lease = lease;
+    if (k->past == NULL && lease == 0) {
+        return;
     }
+    struct index_past *p = k->past != NULL ? k->past : past_reserve(x, k);
+    if (k->version == 1) {
+        p->lease_changed = 0;
+    } else if (p->lease != lease) {
+        p->lease_changed = 1;
+    }
+    p->lease = lease;
 }
 
 static struct revision key_mod(const struct index_key *k)
@@ -182,6 +193,15 @@ bool index_key_item(const struct index_key *k, struct revision before, struct in
     const struct index_past_rev *r = &k->past->revs[low - 1];
     *ret_item = (struct index_item){
         .key = index_key_bytes(k), .mod = {r->main, (int64_t) r->sub}, .weight = r->weight};
+    /* The newest `version` revisions of a live key are the puts since its creation. A sweep takes
+     * the oldest revisions first, so none that follows this one is missing. */
+    const uint64_t newer = k->past->count - low + 1;
+    if (index_key_live(k) && newer < k->version && k->past->lease_changed == 0) {
+        ret_item->known = true;
+        ret_item->create = k->create;
+        ret_item->version = (int64_t) (k->version - newer);
+        ret_item->lease = k->past->lease;
+    }
     return true;
 }
 
@@ -327,7 +347,7 @@ void index_weigh(struct index *x, struct bytes own_key, uint32_t weight)
     struct index_key *k = container_of(own_key.data, struct index_key, key);
     k->weight = weight < WEIGHT_GREAT ? (uint16_t) weight : WEIGHT_GREAT;
     if (k->weight == WEIGHT_GREAT) {
-        (k->past != NULL ? k->past : past_reserve(x, k))->weight = weight;
+        (k->past != NULL ? k->past : past_reserve(x, k))->weight = weight & INT32_MAX;
     }
 }
 

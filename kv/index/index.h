@@ -31,7 +31,9 @@ struct index_item {
     struct bytes key;
     struct revision mod;
     uint32_t weight; /* see index_weigh */
-    bool latest;     /* nothing newer is known; only then the next three are valid, else 0 */
+    /* Whether the next three are valid; otherwise they are 0. The index knows them unless the key
+     * has been deleted since, or its lease has changed in the history that the index holds. */
+    bool known;
     int64_t create;
     int64_t version;
     int64_t lease;

@@ -33,7 +33,8 @@ struct index_past_rev {
 /* What most keys do not have: a lease, a great weight, and older revisions, oldest first. */
 struct index_past {
     int64_t lease;
-    uint32_t weight; /* if the key says WEIGHT_GREAT */
+    uint32_t weight : 31;       /* if the key says WEIGHT_GREAT */
+    uint32_t lease_changed : 1; /* An old put since the key's creation may have another lease. */
     uint32_t count;
     uint32_t capacity;
     uint32_t swept; /* a sweep has named this many of the first revisions, but not dropped them */

@@ -4,9 +4,9 @@
  *     for each span:  COUNT -> SELECT -> SORT        then, for all spans:  FILL
  *
  * The index decides as early as it can which records are in the answer, so that rows are brought
- * for those only. It knows all but the value of a key that has not changed since, and the mod
- * revision of the others. An item waits for its row in the queue; those that are missing there are
- * asked for together.
+ * for those only. It usually knows all but the value (index_item.known), and otherwise the mod
+ * revision. An item waits for its row in the queue; those that are missing there are asked for
+ * together.
  *
  * Filters and orders go through a heap with the last record on top. It never holds more than the
  * limit, and heapsort can pause after any record.
@@ -87,7 +87,7 @@ static struct item *item_new(struct result *res, struct span *span, const struct
     } else {
         res->spare = item->next;
     }
-    *item = (struct item){.kv = API__KEY_VALUE__INIT, .span = span, .known = from->latest};
+    *item = (struct item){.kv = API__KEY_VALUE__INIT, .span = span, .known = from->known};
     item->kv.key = PB_DATA(from->key);
     item->kv.mod_revision = from->mod.main;
     item->kv.create_revision = from->create;
@@ -332,7 +332,7 @@ static void offer(struct result *res, struct item *item)
 
 void result_offer_lease(struct result *res, const struct lease *lease)
 {
-    const struct index_item from = {.mod = {lease_end_us(lease), 0}, .latest = true};
+    const struct index_item from = {.mod = {lease_end_us(lease), 0}, .known = true};
     struct item *item = item_new(res, &res->spans[0], &from);
     item->order = lease->id;
     offer(res, item);

@@ -125,15 +125,26 @@ static struct model_rev *model_push(struct model_key *k)
     return &k->revs[k->count++];
 }
 
+/* Whether this is the newest state, or the key has only been overwritten with its first lease. */
+static bool must_be_known(const struct model_key *k, const struct model_rev *r)
+{
+    const struct model_rev *last = &k->revs[k->count - 1];
+    bool overwritten = last->create == r->create && last->version - r->version == last - r;
+    for (int64_t i = 0; overwritten && i < last->version; i++) {
+        overwritten = last[-i].lease == last->lease;
+    }
+    return r == last || overwritten;
+}
+
 static void check_item(const struct model_key *k, const struct model_rev *r,
                        const struct index_item *item)
 {
     assert_true(bytes_equal(k->key, item->key));
     assert_int_equal(revision_compare(r->mod, item->mod), 0);
-    assert_int_equal(item->latest, r == &k->revs[k->count - 1]);
-    assert_int_equal(item->create, item->latest ? r->create : 0);
-    assert_int_equal(item->version, item->latest ? r->version : 0);
-    assert_int_equal(item->lease, item->latest ? r->lease : 0);
+    assert_true(item->known || !must_be_known(k, r));
+    assert_int_equal(item->create, item->known ? r->create : 0);
+    assert_int_equal(item->version, item->known ? r->version : 0);
+    assert_int_equal(item->lease, item->known ? r->lease : 0);
 }
 
 /* Whether a sweep may have removed the key, because only this tombstone is left of it. */
@@ -179,7 +190,10 @@ static void step_put(struct model *m, int64_t sub)
     struct model_key *k = &m->keys[rng_below(&m->rng, m->count)];
     struct model_rev *last = model_last(k);
     struct revision mod = {m->main, sub};
-    int64_t lease = rng_chance(&m->rng, 1, 10) ? 77 : 0;
+    int64_t lease = rng_chance(&m->rng, 1, 10) ? 77 + (int64_t) rng_below(&m->rng, 2) : 0;
+    if (last != NULL && rng_chance(&m->rng, 1, 2)) {
+        lease = last->lease;
+    }
     struct index_old old;
     struct index_item item;
     if (rng_chance(&m->rng, 1, 8)) {

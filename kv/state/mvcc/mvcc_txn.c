@@ -107,7 +107,7 @@ static int key_outcome(struct state *s, const Api__Compare *c, const struct inde
 /* The compare where there is no key: no value matches anything, and every number is 0. */
 static enum outcome no_key_outcome(const Api__Compare *c)
 {
-    static const struct index_item none = {.latest = true};
+    static const struct index_item none = {.known = true};
     bool matches = c->target != API__COMPARE__COMPARE_TARGET__VALUE && number_matches(c, &none);
     return matches ? OUTCOME_TRUE : OUTCOME_FALSE;
 }
