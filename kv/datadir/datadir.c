@@ -207,6 +207,7 @@ struct node_data_options datadir_data_options(struct datadir *d)
         .identity = &d->identity,
         .members = &d->replica->consensus.members,
         .machine = &d->machine,
+        .memory = &d->replica->memory,
         .create = o->create && d->written == 0,
         .open_key = open_key,
         .ctx = d,

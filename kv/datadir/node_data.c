@@ -24,6 +24,7 @@
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_fetch.h"
 #include "kv/disk/store_kind.h"
+#include "kv/state/footprint.h"
 #include "kv/state/rows.h"
 
 #define UNUSED_REMEDY                                                                              \
@@ -274,6 +275,11 @@ static int restore_rows(const struct node_data_options *o, struct node_data *dat
     uint64_t read = 0;
     bool heads_taken = false;
     data->machine = state_new(o->machine);
+    if (o->memory != NULL && !o->read_only) {
+        const uint64_t bytes = store_disk_size(data->state);
+        footprint_limit_cache(data->machine, memory_plan_values_at_start(o->memory, bytes));
+        footprint_expect_rows(data->machine, bytes);
+    }
     int err = store_iter_new(data->state, &it);
     if (err != OK) {
         goto out;

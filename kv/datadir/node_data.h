@@ -44,6 +44,9 @@ struct node_data_options {
     const struct identity *identity;  /* what is zero in it fits any directory */
     const struct membership *members; /* as the file lists them */
     const struct state_options *machine;
+    /* If the state fits into the value cache that this allows, a start fills the cache. Without it,
+     * or with read_only, the cache stays empty. */
+    const struct memory_request *memory;
     uint16_t format_max; /* as in logstore_options */
     /* Make the directory if there is none. In a cluster of several it may stay set for ever: a node
      * that lost its data is refused by the others (formation.h). One that is alone would come

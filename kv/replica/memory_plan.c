@@ -17,6 +17,7 @@ enum {
     EVENTS_OVERDRAFT = 4,  /* see watch_hub_overdrawn */
     READERS_CUT = 5 << 20, /* the part of the clients' minimum that gives readers no share */
     SLACK_SHARE = 8,       /* each disk's backlog may take one part in this many of what is spare */
+    ROWS_FACTOR = 8,       /* leases, the worst case, take up to this many times their rows' size */
 };
 
 static const uint64_t MINIMUMS[MEMORY_SIZES] = {
@@ -196,4 +197,12 @@ struct memory_plan memory_plan_make(const struct memory_request *request, uint64
     plan.backlog += slack / SLACK_SHARE;
     plan.total = state_bytes + sum(&r, &plan);
     return plan;
+}
+
+uint64_t memory_plan_values_at_start(const struct memory_request *request, uint64_t rows_bytes)
+{
+    if (request->limit == 0) {
+        return UINT64_MAX;
+    }
+    return memory_plan_make(request, ROWS_FACTOR * rows_bytes).sizes[MEMORY_VALUES];
 }

@@ -66,4 +66,8 @@ uint64_t memory_plan_state_and_changes_max(uint64_t limit);
 /* Returns the largest sizes that fit beside a state of this size, or else the smallest ones. */
 struct memory_plan memory_plan_make(const struct memory_request *request, uint64_t state_bytes);
 
+/* Returns how large the value cache may be while a node restores rows of this size, and so does not
+ * know the size of its state yet. */
+uint64_t memory_plan_values_at_start(const struct memory_request *request, uint64_t rows_bytes);
+
 #endif

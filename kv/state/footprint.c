@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "kv/state/lease/lease_internal.h"
 #include "kv/state/mvcc/mvcc.h"
@@ -139,4 +140,15 @@ uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes r
 void footprint_limit_cache(struct state *s, uint64_t bytes)
 {
     records_resize(&s->mvcc->records, u64_min(bytes, s->options.cache_bytes_max));
+}
+
+bool footprint_cache_overflows(const struct state *s)
+{
+    return s->mvcc->records.clean_bytes > s->mvcc->records.clean_bytes_max;
+}
+
+void footprint_expect_rows(struct state *s, uint64_t bytes)
+{
+    ASSERT(!s->restored);
+    s->mvcc->restore_bytes = bytes;
 }

@@ -31,5 +31,11 @@ uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes r
 /* Limits the cache of values to this size, or to that of the state's options if that is lower. The
  * surplus goes in the steps of state_work. */
 void footprint_limit_cache(struct state *s, uint64_t bytes);
+/* Whether the value cache holds more than its limit, so that state_work will evict values. */
+bool footprint_cache_overflows(const struct state *s);
+
+/* Tells a new state that the rows to be restored take at most this many bytes. If they all fit into
+ * the value cache, it keeps them there, which saves reading them a second time. */
+void footprint_expect_rows(struct state *s, uint64_t bytes);
 
 #endif

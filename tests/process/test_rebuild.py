@@ -56,7 +56,7 @@ def test_two_of_three_rebuild_from_an_idle_peer_in_each_engine():
 
 
 def test_a_node_alone_finds_damage_while_it_runs_and_replays_its_log():
-    with Cluster(nodes=1, sections={"limits": {"values_cache_bytes": 1 << 20}}) as c:
+    with Cluster(nodes=1, sections={"limits": {"values_cache_bytes": 0}}) as c:
         c.start()
         c.put("a", "old")
         c.put("a", "new")

@@ -10,6 +10,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "kv/disk/store.h"
+#include "kv/state/footprint.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
 
@@ -191,6 +192,7 @@ int restore(struct state **ret_s)
 {
     struct state *s = state_new(&test.options);
     int err = OK;
+    footprint_expect_rows(s, test.expected_bytes);
     for (uint32_t i = 0; i < test.rows_count && err == OK; i++) {
         err = state_restore_row(s, test.rows[i].key, test.rows[i].value);
     }

@@ -29,6 +29,7 @@ struct test_row {
 struct test_state {
     struct state *s;
     struct state_options options;
+    uint64_t expected_bytes; /* what a restart tells footprint_expect_rows */
     struct test_row *rows; /* the disk, in key order */
     uint32_t rows_count;
     struct command *log; /* entry i has index i + 1 and one command */

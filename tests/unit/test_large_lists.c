@@ -104,8 +104,39 @@ TEST(test_large_lists_old_keys_cost_one_lookup_each)
     test.fetched = 0;
     res = complete(look(request));
     assert_int_equal(page_hash(res), expected);
-    (void) put("k050", "This changes after it was measured.");
+    (void) del("k050", "k051"); /* This key goes after it was measured. */
     assert_int_equal(page_hash(res), expected);
     assert_int_equal(test.fetched, 800 + 1);
     state_result_free(res);
+}
+
+TEST(test_large_lists_overwritten_keys_cost_no_lookup)
+{
+    const void *request = API_RANGE("k", API_TO("l"), .keys_only = true, .revision = KEYS + 2);
+    (void) put("k050", "second");
+    (void) put("k050", "third");
+    (void) put("k051", "second");
+    settle();
+    assert_int_equal(cost(request), 0);
+    restart();
+    assert_int_equal(cost(request), 0);
+}
+
+/* Restarts like a node whose rows take at most this many bytes on the disk. */
+static void restart_expecting(uint64_t bytes)
+{
+    test.expected_bytes = bytes;
+    restart();
+}
+
+TEST(test_large_lists_a_start_keeps_all_rows_or_none)
+{
+    const uint64_t bytes = (uint64_t) KEYS * (VALUE_SIZE + 40);
+    test.options.cache_bytes_max = 2 * bytes;
+    restart_expecting(bytes);
+    assert_int_equal(cost(API_RANGE("k", API_TO("l"))), 0);
+
+    test.options.cache_bytes_max = bytes + KEYS; /* The rows fit, but not with their overhead. */
+    restart_expecting(bytes);
+    assert_int_equal(cost(API_RANGE("k", API_TO("l"))), KEYS);
 }

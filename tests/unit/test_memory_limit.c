@@ -113,6 +113,18 @@ TEST(test_memory_limit_pools_fit_beside_any_state_from_128_mib_up)
     }
 }
 
+TEST(test_memory_limit_cache_at_a_start_fits_beside_the_state_that_follows)
+{
+    struct memory_request r = request_of(MEMBERS, 0, "segments");
+    for (r.limit = 128 * CONFIG_MIB; r.limit < 8 * CONFIG_GIB; r.limit += r.limit / 4) {
+        for (uint64_t rows = CONFIG_MIB; rows <= 64 * CONFIG_MIB; rows *= 2) {
+            const uint64_t later = memory_plan_make(&r, 7 * rows).sizes[MEMORY_VALUES];
+            assert_in_range(memory_plan_values_at_start(&r, rows), 1, later);
+        }
+    }
+    assert_int_equal(memory_plan_values_at_start(&r, 64 * CONFIG_MIB), 64 * CONFIG_MIB);
+}
+
 TEST(test_memory_limit_entries_for_a_voter_come_out_of_the_other_pools)
 {
     struct memory_request r = request_of(MEMBERS, 128 * CONFIG_MIB, "segments");

@@ -421,6 +421,29 @@ static void late_drop(struct late *late)
     *late = (struct late){0};
 }
 
+/* The twin asks an index, too. So this compares old keys with the rows that a full read returns. */
+static void check_old_keys(struct model *m)
+{
+    test.reader = (struct caller) {.user = CALLER_NODE};
+    const int64_t newest = m->k.revision;
+    for (int64_t at = newest; at >= m->k.compact && at > 0; at -= 1 + (newest - at) / 2) {
+        struct state_result *rows = complete(look(API_RANGE("\1", API_TO_LAST, .revision = at)));
+        struct state_result *keys =
+            complete(look(API_RANGE("\1", API_TO_LAST, .revision = at, .keys_only = true)));
+        const Api__RangeResponse *stored = (const Api__RangeResponse *) rows->response;
+        const Api__RangeResponse *listed = (const Api__RangeResponse *) keys->response;
+        assert_ok(rows->err);
+        assert_int_equal(listed->n_kvs, stored->n_kvs);
+        for (size_t i = 0; i < stored->n_kvs; i++) {
+            assert_int_equal(listed->kvs[i]->create_revision, stored->kvs[i]->create_revision);
+            assert_int_equal(listed->kvs[i]->version, stored->kvs[i]->version);
+            assert_int_equal(listed->kvs[i]->lease, stored->kvs[i]->lease);
+        }
+        state_result_free(keys);
+        state_result_free(rows);
+    }
+}
+
 /* A result says what was when it began, whatever was written or compacted in between. */
 static void step_late(struct model *m)
 {
@@ -489,6 +512,7 @@ static void step_crash(struct model *m)
         write_flush(m->flush); /* durable, but nobody was told */
     }
     m->flush = NULL;
+    test.expected_bytes = test.log_count % 2; /* Half of the starts fill a cache that has room. */
     restart();
     assert_true(state_hash(test.s) == hash);
     assert_int_equal(state_revision(test.s), m->k.revision);
@@ -589,7 +613,9 @@ static void run(uint64_t seed, size_t cache, uint32_t steps, enum scope scope)
         } else if (what < 985) {
             step_retry(&m);
         } else if (what < 995) {
+            check_old_keys(&m);
             step_crash(&m);
+            check_old_keys(&m);
         } else {
             check_rows(&m);
         }

@@ -353,6 +353,9 @@ static void mvcc_restore_meta(struct state *s, const struct row_meta *meta)
     m->swept_durable = meta->swept_revision;
     m->compact_flushed = meta->compact_revision;
     m->stored = meta->records;
+    if (!records_can_hold(&m->records, (struct records_stored) {m->stored, m->restore_bytes})) {
+        m->restore_bytes = 0;
+    }
 }
 
 void state_begin_at(struct state *s, int64_t revision)
@@ -446,7 +449,15 @@ static int mvcc_restore(struct state *s, struct bytes key, struct bytes row)
 {
     struct bytes rest;
     int err = key.size == ROW_RECORD_KEY_SIZE ? row_open(key, row, &rest) : ERR_CORRUPT;
-    return err != OK ? err : state_restore_head(s, key, row, (uint32_t) row.size);
+    if (err == OK) {
+        err = state_restore_head(s, key, row, (uint32_t) row.size);
+    }
+    if (err == OK && s->mvcc->restore_bytes > 0) {
+        struct blob *copy = blob_copy(row);
+        records_cache(&s->mvcc->records, s->mvcc->restore_last, copy);
+        blob_unref(copy);
+    }
+    return err;
 }
 
 static int mvcc_restore_done(struct state *s)

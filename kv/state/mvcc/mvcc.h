@@ -127,7 +127,8 @@ struct mvcc {
 
     /* While restoring. */
     struct revision restore_last;
-    int64_t restore_next; /* the next revision above `compact`; none may lack */
+    int64_t restore_next;   /* the next revision above `compact`; none may lack */
+    uint64_t restore_bytes; /* see footprint_expect_rows; 0: the rows are not kept */
 
     struct read_ahead ahead;
 };

@@ -239,6 +239,12 @@ bool records_has_room(const struct records *r, const struct blob *row)
     return r->clean_bytes + row->size + FETCHED_OVERHEAD <= r->clean_bytes_max;
 }
 
+bool records_can_hold(const struct records *r, struct records_stored stored)
+{
+    return stored.bytes <= r->clean_bytes_max &&
+           stored.count <= (r->clean_bytes_max - stored.bytes) / FETCHED_OVERHEAD;
+}
+
 uint64_t records_capacity(const struct records *r, uint64_t weight)
 {
     return r->clean_bytes_max / (weight + FETCHED_OVERHEAD - ROW_RECORD_KEY_SIZE);

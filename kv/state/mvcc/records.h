@@ -58,6 +58,15 @@ void records_cache(struct records *r, struct revision revision, struct blob *row
 /* Whether records_cache can keep this row without evicting another. */
 bool records_has_room(const struct records *r, const struct blob *row);
 
+/* The rows that no compaction has removed, whether they are in memory or not. */
+struct records_stored {
+    uint64_t count;
+    uint64_t bytes;
+};
+
+/* Whether the whole cache can hold all of these rows once they have been fetched. */
+bool records_can_hold(const struct records *r, struct records_stored stored);
+
 /* Returns how many fetched rows of this weight (see index_weigh) the whole cache can hold. */
 uint64_t records_capacity(const struct records *r, uint64_t weight);
 
@@ -82,12 +91,6 @@ struct bytes records_flush_row(const struct records_flush *f, uint64_t i,
 void records_flush_release(struct records_flush *f);
 /* They are durable, and may go from now on. After a large flush, records_trim has work to do. */
 void records_flush_done(struct records *r);
-
-/* The rows that no compaction has removed, whether they are in memory or not. */
-struct records_stored {
-    uint64_t count;
-    uint64_t bytes;
-};
 
 /* Drops a limited number of the rows that exceed the limit. A cache that is far larger than the
  * store holds mostly compacted rows, so it shrinks too. Returns whether the rest fits. */
