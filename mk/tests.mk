@@ -177,8 +177,8 @@ asan-quick: deps
 # The C tests that start threads, and process tests that give each thread of a node some work.
 THREADED_C := contract/test_store_contract contract/test_logstore_contract unit/test_store_leveldb \
               unit/test_store_values unit/test_snapshot_sink unit/test_transport
-THREADED_PROCESS := backup dead_disk heal large maintenance names rebuild scrub service snapshot \
-                    stop tls users value_files
+THREADED_PROCESS := backup dead_disk heal large lists maintenance names rebuild scrub service \
+                    snapshot stop tls users value_files
 tsan-test: deps
 	@$(SUBMAKE) BUILD=tsan all $(THREADED_C:%=build/tsan/tests/%)
 	@scripts/run-tests --build tsan $(THREADED_C:%=%.c) $(THREADED_PROCESS:%=process/test_%.py)

@@ -68,6 +68,8 @@ struct disk_job {
     struct damaged_key *damaged;   /* FETCH */
     struct pool_ticket ticket;     /* FETCH */
     uint64_t read_us;              /* FETCH */
+    struct disk_job *whole;        /* FETCH: the job that this one is a part of, or NULL */
+    uint32_t parts_left;           /* FETCH: how many of its parts are still being read */
     struct snapshot_job *snapshot; /* SNAPSHOT */
     struct error *error;           /* SNAPSHOT, CARD */
     struct disk_measure disk; /* SIZE */
@@ -264,7 +266,6 @@ static void read_run(void *state, struct list *jobs)
 
 static void fetch_done(struct disk_workers *w, struct disk_job *job)
 {
-    worker_pool_done(&w->reads, job->ticket, job->fetch.count, job->read_us);
     if (job->err == ERR_STATE_DAMAGED && w->context->error.code == OK) {
         replica_fetch_failed(w->context->replica, job->fetch.id);
     } else if (job->err == OK && w->context->error.code == OK) {
@@ -282,6 +283,20 @@ static void fetch_done(struct disk_workers *w, struct disk_job *job)
         blob_unref(job->rows[i]);
     }
     free(job->rows);
+}
+
+/* The replica hears of a fetch once, after its last part. It fails if any part has failed. */
+static void part_done(struct disk_workers *w, const struct disk_job *part)
+{
+    struct disk_job *whole = part->whole;
+    ASSERT(whole->parts_left > 0);
+    if (whole->err == OK) {
+        whole->err = part->err;
+    }
+    if (--whole->parts_left == 0) {
+        fetch_done(w, whole);
+        free(whole);
+    }
 }
 
 static void read_done(void *ctx, struct job *base)
@@ -302,7 +317,12 @@ static void read_done(void *ctx, struct job *base)
                      REMEDY);
     }
     if (job->kind == JOB_FETCH) {
-        fetch_done(w, job);
+        worker_pool_done(&w->reads, job->ticket, job->fetch.count, job->read_us);
+        if (job->whole != NULL) {
+            part_done(w, job);
+        } else {
+            fetch_done(w, job);
+        }
     } else {
         int err = replica_log_loaded(w->context->replica, job->load.id, job->err, &job->entries);
         if (err != OK) {
@@ -585,6 +605,33 @@ static void change_log(struct disk_workers *w, struct replica_output *output)
     log_reclaimer_consider(&w->reclaimer, output->trim.index != 0);
 }
 
+/* A list waits for each of its pages, so idle threads share one. Rows that may be left out have to
+ * be read in order. */
+static void submit_fetch(struct disk_workers *w, const struct replica_fetch *fetch)
+{
+    struct disk_job *job = job_new(JOB_FETCH);
+    job->fetch = *fetch;
+    job->rows = xcalloc(fetch->count, sizeof *job->rows);
+    const uint32_t parts = fetch->optional > 0 ? 1 : worker_pool_split(&w->reads, fetch->count);
+    if (parts == 1) {
+        submit(w, worker_pool_choose(&w->reads, fetch->count, &job->ticket), job);
+        return;
+    }
+    job->parts_left = parts;
+    uint32_t first = 0;
+    for (uint32_t i = 0; i < parts; i++) {
+        const uint32_t count = (fetch->count - first) / (parts - i);
+        struct disk_job *part = job_new(JOB_FETCH);
+        part->whole = job;
+        part->fetch = *fetch;
+        part->fetch.revisions += first;
+        part->fetch.count = count;
+        part->rows = job->rows + first;
+        submit(w, worker_pool_choose_part(&w->reads, i, count, &part->ticket), part);
+        first += count;
+    }
+}
+
 void disk_workers_carry_out(struct disk_workers *w, struct replica_output *output)
 {
     struct disk_job *job;
@@ -610,10 +657,6 @@ void disk_workers_carry_out(struct disk_workers *w, struct replica_output *outpu
         submit(w, w->load, job);
     }
     for (uint32_t i = 0; i < output->fetches_count; i++) {
-        const struct replica_fetch *fetch = &output->fetches[i];
-        job = job_new(JOB_FETCH);
-        job->fetch = *fetch;
-        job->rows = xcalloc(fetch->count, sizeof *job->rows);
-        submit(w, worker_pool_choose(&w->reads, fetch->count, &job->ticket), job);
+        submit_fetch(w, &output->fetches[i]);
     }
 }

@@ -44,3 +44,35 @@ TEST(test_worker_pool_slow_jobs_are_spread_over_all_threads)
 {
     assert_int_equal(threads_for(5000), POOL_WORKERS_MAX);
 }
+
+TEST(test_worker_pool_idle_threads_share_a_large_job_and_leave_one_free)
+{
+    const struct worker_options options = {.name = "test", .queue_max = JOBS};
+    struct worker_pool pool = {0};
+    struct pool_ticket tickets[POOL_PARTS_MAX];
+    struct pool_ticket small;
+    uv_loop_t loop;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    assert_ok(worker_pool_start(&pool, &loop, &options, NULL));
+    pool.cores = 1;
+    assert_int_equal(worker_pool_split(&pool, 1000), 1);
+    pool.cores = 64;
+    assert_int_equal(worker_pool_split(&pool, 2 * POOL_PART_UNITS - 1), 1);
+    assert_int_equal(pool.count, 1);
+
+    assert_int_equal(worker_pool_split(&pool, 1000), POOL_PARTS_MAX);
+    for (uint32_t i = 0; i < POOL_PARTS_MAX; i++) {
+        assert_non_null(worker_pool_choose_part(&pool, i, 250, &tickets[i]));
+        assert_int_equal(pool.backlog[tickets[i].worker], 250);
+    }
+    assert_non_null(worker_pool_choose(&pool, 1, &small));
+    assert_int_equal(pool.backlog[small.worker], 1);
+    for (uint32_t i = 0; i < POOL_PARTS_MAX; i++) {
+        worker_pool_done(&pool, tickets[i], 250, 1000);
+    }
+    assert_int_equal(worker_pool_split(&pool, 1000), 1); /* The small job is still running. */
+
+    worker_pool_stop(&pool);
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}

@@ -3,6 +3,7 @@
  */
 #include "kv/server/threads/worker_pool.h"
 
+#include <sched.h>
 #include <sys/resource.h>
 #include <uv.h>
 
@@ -21,6 +22,9 @@ int worker_pool_start(struct worker_pool *p, struct uv_loop_s *loop,
     p->loop = loop;
     p->options = *options;
     p->count_max = POOL_WORKERS_MAX;
+    cpu_set_t cores; /* The call fails only if the machine has more cores than this can hold. */
+    const bool counted = sched_getaffinity(0, sizeof cores, &cores) == 0;
+    p->cores = counted ? (uint32_t) CPU_COUNT(&cores) : CPU_SETSIZE;
     int err = worker_new(loop, options, &p->workers[0], error);
     p->count = err == OK ? 1 : 0;
     return err;
@@ -61,14 +65,42 @@ static uint32_t choose(struct worker_pool *p)
     return grow(p) ? p->count - 1 : least;
 }
 
+static struct worker *assign(struct worker_pool *p, struct pool_ticket ticket)
+{
+    ASSERT(ticket.worker < p->count);
+    p->backlog[ticket.worker] += ticket.units;
+    return p->workers[ticket.worker];
+}
+
 struct worker *worker_pool_choose(struct worker_pool *p, uint32_t units,
                                   struct pool_ticket *ret_ticket)
 {
     ASSERT(p->count > 0);
-    const uint32_t i = choose(p);
-    p->backlog[i] += units;
-    *ret_ticket = (struct pool_ticket) {.worker = i, .units = units};
-    return p->workers[i];
+    *ret_ticket = (struct pool_ticket) {.worker = choose(p), .units = units};
+    return assign(p, *ret_ticket);
+}
+
+uint32_t worker_pool_split(struct worker_pool *p, uint32_t units)
+{
+    const uint64_t wanted = u64_min(u64_min(p->cores, POOL_PARTS_MAX), units / POOL_PART_UNITS);
+    if (wanted <= 1) {
+        return 1;
+    }
+    for (uint32_t i = 0; i < p->count; i++) {
+        if (p->backlog[i] > 0) {
+            return 1;
+        }
+    }
+    while (p->count <= wanted && grow(p)) {
+    }
+    return (uint32_t) u64_max(u64_min(wanted, p->count - 1), 1);
+}
+
+struct worker *worker_pool_choose_part(struct worker_pool *p, uint32_t part, uint32_t units,
+                                       struct pool_ticket *ret_ticket)
+{
+    *ret_ticket = (struct pool_ticket) {.worker = part + 1, .units = units};
+    return assign(p, *ret_ticket);
 }
 
 void worker_pool_done(struct worker_pool *p, struct pool_ticket ticket, uint32_t units_done,

@@ -4,13 +4,20 @@
  * One thread is cheapest while the jobs are short, as reads from the page cache are. A disk that is
  * slow to answer needs many reads in flight. So the pool learns how long a unit of work takes, and
  * gives a job to the first thread that would get to it soon. It starts a thread when it needs one.
+ *
+ * While all threads are idle, several of them may share one large job. The first thread takes no
+ * part in that, so a small job that comes meanwhile does not wait.
  */
 #ifndef SYNOD_KV_SERVER_WORKER_POOL_H
 #define SYNOD_KV_SERVER_WORKER_POOL_H
 
 #include "kv/server/threads/worker.h"
 
-enum { POOL_WORKERS_MAX = 8 };
+enum {
+    POOL_WORKERS_MAX = 8,
+    POOL_PARTS_MAX = 4,
+    POOL_PART_UNITS = 32, /* Less work is not worth waking another thread. */
+};
 
 /* What the pool notes about a job. The job's owner keeps it until worker_pool_done. */
 struct pool_ticket {
@@ -26,6 +33,7 @@ struct worker_pool {
     uint64_t backlog[POOL_WORKERS_MAX]; /* the units of each one's unfinished jobs */
     uint32_t count;
     uint32_t count_max;
+    uint32_t cores;   /* how many the process may use */
     uint64_t unit_ns; /* how long a unit takes, smoothed */
 };
 
@@ -38,6 +46,11 @@ void worker_pool_stop(struct worker_pool *p);
 /* Returns the worker to which the caller must submit a job of this many units. */
 struct worker *worker_pool_choose(struct worker_pool *p, uint32_t units,
                                   struct pool_ticket *ret_ticket);
+/* Returns into how many parts a job of this many units should be cut, and starts their threads. */
+uint32_t worker_pool_split(struct worker_pool *p, uint32_t units);
+/* Works like worker_pool_choose for one of several such parts, which are numbered from 0. */
+struct worker *worker_pool_choose_part(struct worker_pool *p, uint32_t part, uint32_t units,
+                                       struct pool_ticket *ret_ticket);
 /* The job has finished. It has taken `took_us` for `units_done` units, which is 1 at least. */
 void worker_pool_done(struct worker_pool *p, struct pool_ticket ticket, uint32_t units_done,
                       uint64_t took_us);
