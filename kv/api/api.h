@@ -287,5 +287,7 @@ void api_password_done(struct api *a);
 
 /* The next connection that may have new output since it was last returned, or NULL. */
 struct api_connection *api_next_dirty(struct api *a);
+/* Whether api_next_dirty has exactly one connection to return. */
+bool api_one_dirty(const struct api *a);
 
 #endif

@@ -96,6 +96,11 @@ struct api_connection *api_next_dirty(struct api *a)
     return node == NULL ? NULL : container_of(node, struct api_connection, dirty);
 }
 
+bool api_one_dirty(const struct api *a)
+{
+    return !list_empty(&a->dirty) && list_first(&a->dirty) == list_last(&a->dirty);
+}
+
 void api_set_deadline(struct api_call *call, uint64_t timeout_us)
 {
     call->deadline_us =

@@ -690,6 +690,13 @@ int client_port_start(struct client_port *port, struct server_context *context, 
     return err != OK ? err : sockets_bind(port->probes, error);
 }
 
+void client_port_flush_lone(struct client_port *port)
+{
+    if (api_one_dirty(port->api)) {
+        client_flush(container_of(api_next_dirty(port->api), struct client, api));
+    }
+}
+
 void client_port_flush(struct client_port *port)
 {
     memory_gauge_run(&port->gauge, port->context);

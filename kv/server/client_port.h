@@ -58,6 +58,8 @@ struct address_text client_address_text(const struct client_address *address);
 MUST_USE int client_port_start(struct client_port *port, struct server_context *context,
                                struct api *api, struct server_tls *tls, struct error *error);
 
+/* If only one connection has output, writes it. Watchers on others never delay the caller. */
+void client_port_flush_lone(struct client_port *port);
 void client_port_flush(struct client_port *port);    /* writes what this turn has produced */
 void client_port_bound(struct client_port *port);    /* closes the greediest while over the limit */
 void client_port_shutdown(struct client_port *port); /* stops listening, and sends GOAWAY */

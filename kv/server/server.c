@@ -157,10 +157,13 @@ static void configure(struct server *s, const struct configuration *configuratio
     replica_configured(s->context.replica);
 }
 
-static void carry_out(struct server *s)
+/* Returns whether the turn has answered exactly one call, and has begun no write to the log. */
+static bool carry_out(struct server *s)
 {
     struct replica *replica = s->context.replica;
     struct replica_output output;
+    uint32_t replies = 0;
+    bool wrote = false;
     for (uint32_t round = 0; round < TURN_ROUNDS_MAX && s->context.error.code == OK; round++) {
         /* Work that is too much for one turn goes on in the next, so that others get their turn. */
         if (round > 0 && (replica_busy(replica) || !replica_has_output(replica))) {
@@ -180,6 +183,8 @@ static void carry_out(struct server *s)
         if (output.greet) {
             transport_redial(s->links.transport);
         }
+        replies += output.replies_count;
+        wrote = wrote || !list_empty(&output.writes);
         disk_workers_carry_out(&s->disk, &output);
         api_clock(s->api, server_now_us());
         for (uint32_t i = 0; i < output.replies_count; i++) {
@@ -189,6 +194,7 @@ static void carry_out(struct server *s)
         peer_links_send(&s->links, &output.messages);
         api_work(s->api);
     }
+    return replies == 1 && !wrote;
 }
 
 /* Stopping: every call is answered, the others have taken over, and the connections are gone or had
@@ -215,11 +221,12 @@ static void turn(uv_prepare_t *prepare)
     if (h->closed) {
         return;
     }
+    bool lone_reply = false;
     if (s->context.error.code == OK) {
         s->context.tick_us = now;
         replica_tick(s->context.replica, now);
         api_tick(s->api, now);
-        carry_out(s);
+        lone_reply = carry_out(s);
     }
     if (s->context.error.code != OK) {
         close_all(s);
@@ -227,6 +234,10 @@ static void turn(uv_prepare_t *prepare)
     }
     if (h->stopping && api_calls_open(s->api)) {
         h->goodbye_end_us = u64_min(h->grace_end_us, now + GOODBYE_US);
+    }
+    /* A lone client need not wait until the peers have been told of its commit. */
+    if (lone_reply) {
+        client_port_flush_lone(&s->clients);
     }
     transport_flush(s->links.transport);
     follow_status(s);
