@@ -215,6 +215,20 @@
     X(MEMORY_PAGE_WAITS, "memory_page_waits", MARK_ANY)                                            \
     X(MEMORY_EVENTS_EXCEED_POOL, "memory_events_exceed_pool", MARK_ANY)                            \
     X(MEMORY_LOG_WAITS_FOR_VOTER, "memory_log_waits_for_voter", MARK_ANY)                          \
+    X(MEMORY_PAGE_EVICTED, "memory_page_evicted", MARK_ANY)                                        \
+    X(MEMORY_VALUES_EVICTED, "memory_values_evicted", MARK_ANY)                                    \
+    X(MEMORY_LOG_TRIMMED, "memory_log_trimmed", MARK_ANY)                                          \
+    /* the watch stream with the oldest unread events ends; new events wait for that */            \
+    X(MEMORY_STREAM_ENDED, "memory_stream_ended", MARK_ANY)                                        \
+    X(MEMORY_EVENTS_WAIT, "memory_events_wait", MARK_ANY)                                          \
+    /* clients: a connection is not read; a read, a call or a large upload waits */                \
+    X(MEMORY_CLIENT_PAUSED, "memory_client_paused", MARK_ANY)                                      \
+    X(MEMORY_READ_WAITS, "memory_read_waits", MARK_ANY)                                            \
+    X(MEMORY_CALL_WAITS, "memory_call_waits", MARK_ANY)                                            \
+    X(MEMORY_UPLOAD_WAITS, "memory_upload_waits", MARK_ANY)                                        \
+    /* the heaviest client loses a waiting call; it loses a connection */                          \
+    X(MEMORY_CALL_REFUSED, "memory_call_refused", MARK_ANY)                                        \
+    X(MEMORY_CLIENT_CLOSED, "memory_client_closed", MARK_ANY)                                      \
     /* two states don't fit: the old one is deleted; it only leaves memory; it comes back */       \
     X(MEMORY_STATE_DROPPED, "memory_state_dropped", MARK_ANY)                                      \
     X(MEMORY_STATE_UNLOADED, "memory_state_unloaded", MARK_ANY)                                    \

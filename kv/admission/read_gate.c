@@ -137,14 +137,19 @@ struct gate_entry *read_gate_inflate(struct read_gate *g, int *ret_err)
     return e;
 }
 
+bool read_gate_overdrawn(const struct read_gate *g)
+{
+    const struct fair_account *root = &g->queue->share->root;
+    const bool large = root->held[FAIR_WAITING_BYTES] > root->held[FAIR_WAITING] * GRPC_RATION;
+    return g->queue->overdraft > 0 && large && queue_exceeds(g, 8) &&
+           round_robin_waits(root, FAIR_UPLOAD);
+}
+
 /* Small requests can keep the queue long forever, so a long queue only slows the turns down,
  * unless large requests have overdrawn it. */
 static uint64_t next_turn_at_us(const struct read_gate *g)
 {
-    const uint64_t *held = g->queue->share->root.held;
-    const bool large = held[FAIR_WAITING_BYTES] > held[FAIR_WAITING] * GRPC_RATION;
-    if (!round_robin_waits(&g->queue->share->root, FAIR_UPLOAD) ||
-        (large && g->queue->overdraft > 0 && queue_exceeds(g, 8)) ||
+    if (!round_robin_waits(&g->queue->share->root, FAIR_UPLOAD) || read_gate_overdrawn(g) ||
         g->turns_count >= u64_max(1, g->budget->turns / g->turn_bytes)) {
         return UINT64_MAX;
     }

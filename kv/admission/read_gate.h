@@ -80,6 +80,9 @@ struct gate_entry *read_gate_inflate(struct read_gate *g, int *ret_err);
 void read_gate_work(struct read_gate *g, uint64_t now_us);
 uint64_t read_gate_deadline(const struct read_gate *g);
 
+/* Whether an upload waits because large requests have overdrawn a queue that the plan has cut. */
+bool read_gate_overdrawn(const struct read_gate *g);
+
 /* Whether the connection must not be read. Ask again after `wake`, and when one of its calls has
  * left the fair_queue. */
 bool read_gate_closed(const struct read_gate *g, const struct gate_entry *e);

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "kv/api/api_defaults.h"
 #include "kv/api/api_internal.h"
+#include "kv/replica/replica_backlog.h"
 
 enum {
     API_CALLS_MAX = 1 << 20, /* the replica's calls_max is the real limit */
@@ -163,6 +164,9 @@ void api_work(struct api *a)
     }
     api_share_work(a, api_reply);
     read_gate_work(&a->share.gate, a->node.clock_us);
+    if (read_gate_overdrawn(&a->share.gate)) {
+        replica_mark_planned(a->replica, MARK_MEMORY_UPLOAD_WAITS);
+    }
     api_large_wake(a);
     if (a->streams.count > 0) {
         api_streams_tick(a, api_unhealthy(a) == NULL);

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "kv/api/api_internal.h"
 #include "kv/api/http/api_gateway.h"
+#include "kv/replica/replica_backlog.h"
 
 /* An output that brings away so much shows a client that reads a large answer. */
 #define PROGRESS_BYTES ((size_t) 32 * 1024)
@@ -150,6 +151,9 @@ int api_connection_feed(struct api_connection *c, struct bytes in)
     int err = c->protocol == NOT_KNOWN ? begin(c, in) : feed(c, in);
     c->heard_us = c->api->node.clock_us;
     api_connection_took(c, err);
+    if (read_gate_closed(&c->api->share.gate, &c->gate)) {
+        replica_mark_planned(c->api->replica, MARK_MEMORY_CLIENT_PAUSED);
+    }
     return err;
 }
 

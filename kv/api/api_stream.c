@@ -11,6 +11,7 @@
 
 #include "base/enc.h"
 #include "kv/api/api_internal.h"
+#include "kv/replica/replica_backlog.h"
 #include "kv/watch/watch.h"
 #include "proto/pb.h"
 
@@ -226,6 +227,7 @@ void api_streams_work(struct api *a)
     }
     /* Even inside a message, whose rest would keep the memory. */
     for (void *call; (call = watch_hub_overdrawn(replica_watch_hub(a->replica))) != NULL;) {
+        replica_mark_planned(a->replica, MARK_MEMORY_STREAM_ENDED);
         api_refuse(call, GRPC_UNAVAILABLE,
                    "unread events exceed limits.clients_bytes_max, and this stream has the oldest: "
                    "watch again, and read faster");

@@ -197,6 +197,7 @@ int api_submit(struct api_call *call)
     fair_count(t->item.flow, FAIR_COST, 1 + t->bytes / FAIR_COST_BYTES);
     int err = round_robin_waits(&s->accounts.root, t->item.lane) ? ERR_AGAIN : hand_over(call);
     if (err == ERR_AGAIN) {
+        replica_mark_planned(call->api->replica, MARK_MEMORY_CALL_WAITS);
         fair_queue_add(&s->queue, t, call->deadline_us);
     } else if (err != OK) {
         return err;
@@ -209,6 +210,7 @@ int api_read(struct api_call *call)
 {
     struct api_connection *c = call->connection;
     if (!list_empty(&c->reads_waiting) || c->reads >= c->reads_max || !api_connection_has_room(c)) {
+        replica_mark_planned(c->api->replica, MARK_MEMORY_READ_WAITS);
         list_push_back(&c->reads_waiting, &call->node);
         return OK;
     }
@@ -298,6 +300,7 @@ void api_share_work(struct api *a, void (*reply)(struct api *, const struct repl
         const bool calls = s->accounts.root.held[FAIR_WAITING] > s->queue.waiting_max;
         s->refused_calls += calls;
         s->refused_bytes += !calls;
+        replica_mark_planned(a->replica, MARK_MEMORY_CALL_REFUSED);
         refuse(call_of(t), ERR_TOO_MANY_REQUESTS, reply);
     }
 }

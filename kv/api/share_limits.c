@@ -7,6 +7,7 @@
  */
 #include "kv/api/api_internal.h"
 #include "kv/api/api_share.h"
+#include "kv/replica/replica_backlog.h"
 #include "kv/watch/watch.h"
 
 static struct api_flow *flow_of(struct fair_account *account)
@@ -90,7 +91,11 @@ struct api_connection *api_greediest(struct api *a)
         struct api_connection *c = container_of(node, struct api_connection, node);
         fair_hold(&c->flow->account, FAIR_MEMORY, -(int64_t) c->bytes);
     }
-    return greediest == NULL ? NULL : flow_of(greediest)->connection;
+    if (greediest == NULL) {
+        return NULL;
+    }
+    replica_mark_planned(a->replica, MARK_MEMORY_CLIENT_CLOSED);
+    return flow_of(greediest)->connection;
 }
 
 /* ---- Streams */

@@ -8,6 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "consensus/mark.h"
+
 struct replica;
 
 /* Whether the replica has enough writes to fill its window, and a complete batch that is not sent
@@ -16,5 +18,8 @@ bool replica_has_backlog(const struct replica *r);
 
 /* Returns how much the connections may hold beside the present state (memory_plan.h). */
 uint64_t replica_clients_bytes_max(const struct replica *r);
+
+/* Reports a wait or an eviction outside the replica, if a memory plan has set the bound. */
+void replica_mark_planned(const struct replica *r, enum mark mark);
 
 #endif

@@ -23,6 +23,9 @@ bool watch_hub_borrows_memory(const struct watch_hub *hub);
 /* Under pressure, a run cancels the watchers whose events of one revision exceed bytes_max. */
 void watch_hub_set_pressure(struct watch_hub *hub, enum pressure pressure);
 
+/* Whether no more events are read until the stream that watch_hub_overdrawn names has ended. */
+bool watch_hub_awaits_stream_end(const struct watch_hub *hub);
+
 enum { WATCH_BYTES_FLOOR = 4 << 20 };
 
 /* Changes watch_options.bytes_max. Without pressure, watch_hub_overdrawn follows a lowered limit

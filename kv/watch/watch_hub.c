@@ -243,6 +243,11 @@ void watch_hub_set_pressure(struct watch_hub *hub, enum pressure pressure)
     hub->pressure = pressure;
 }
 
+bool watch_hub_awaits_stream_end(const struct watch_hub *hub)
+{
+    return hub->pressure != PRESSURE_NONE && watch_hub_overdrawn(hub) != NULL;
+}
+
 /* Frees the drafts that no reader serves now (see reader_task), and then the largest one if it
  * exceeds the pool. The others may fit after that, so they wait for the next measurement. */
 static void drafts_relieve(struct watch_hub *hub)
@@ -284,8 +289,8 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
     for (uint32_t i = 0; i < READERS; i++) {
         struct watch_reader *reader = &hub->readers[i];
         for (uint64_t end = hub->work + WORK_MAX; hub->work < end && reader_can_run(hub, i);) {
-            if (hub->pressure != PRESSURE_NONE && watch_hub_overdrawn(hub) != NULL) {
-                break; /* that stream must free its events first */
+            if (watch_hub_awaits_stream_end(hub)) {
+                break;
             }
             if (reader->count == 0) {
                 reader_open(reader, s, cohort_at(hub, reader_task(hub, i)), hub->cleared);

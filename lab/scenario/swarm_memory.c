@@ -43,12 +43,22 @@ void swarm_memory(struct swarm *w)
     const bool short_logs = o[OPTION_TRIM_KEEP] < DEFAULT_LOG_KEEP_ENTRIES ||
                             o[OPTION_TRIM_KEEP_BYTES] < DEFAULT_LOG_KEEP_BYTES;
     swarm_domain(w, DOMAIN_MEMORY);
-    if (!swarm_chance(w, short_logs || o[OPTION_GRPC] != 0 ? 25 : 10)) {
+    uint32_t percent = 10;
+    if (o[OPTION_GRPC] != 0) {
+        percent = 50;
+    } else if (short_logs || s->streams > 0) {
+        percent = 25;
+    }
+    if (!swarm_chance(w, percent)) {
         return;
     }
-    /* Liveness asks for answers in time, so calls must not wait for the pools. */
-    o[OPTION_MEMORY_POOLS] =
-        s->mode == SCENARIO_LIVENESS ? 1 << 22 : swarm_magnitude(w, 1 << 8, 1 << 12);
+    if (s->mode == SCENARIO_LIVENESS) {
+        o[OPTION_MEMORY_POOLS] = 1 << 22; /* Answers must come in time, so no call may wait. */
+    } else if (o[OPTION_GRPC] != 0) {
+        o[OPTION_MEMORY_POOLS] = swarm_magnitude(w, 1 << 10, 1 << 18); /* A flood must get in. */
+    } else {
+        o[OPTION_MEMORY_POOLS] = swarm_magnitude(w, 1 << 8, 1 << 12);
+    }
     /* Short logs come with small messages, which large values would not fit into. */
     const bool small_values = o[OPTION_GRPC] == 0 && s->value.max < 1 << 10;
     if (small_values) {

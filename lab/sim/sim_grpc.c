@@ -16,6 +16,8 @@
 #include "proto/rpc.pb-c.h"
 
 enum { RETRY_US = 50 * 1000, LEASE_TTL_S = 2, RENEW_US = 500 * 1000 };
+/* With `option memory-pools`, every other list is left unread for up to this long. */
+enum { SLOW_READER_US = 4 * 1000 * 1000 };
 
 /* Each role calls from its own address, except that the health check shares that of the flood. */
 enum client_role { CLIENT_OF_RUN, CLIENT_FLOODS, CLIENT_LISTS, CLIENT_CHECKS };
@@ -274,6 +276,13 @@ static void send_take(const struct pipe_call *call, struct blob *request)
     blob_unref(request);
 }
 
+static void stall(struct sim *sim, struct pipe_buffer *b, uint64_t for_us)
+{
+    const uint64_t until_us = u64_min(sim->now_us + for_us, sim->scenario->length_us);
+    b->stalled_until_us = u64_max(b->stalled_until_us, until_us);
+    sim_count(sim, COUNT_PIPE_STALLS);
+}
+
 static void load_call(struct sim_grpc *g, struct pipe_client *c)
 {
     const uint8_t tag = c->role == CLIENT_FLOODS ? TAG_PUT : TAG_RANGE;
@@ -288,6 +297,9 @@ static void load_call(struct sim_grpc *g, struct pipe_client *c)
         send_take(call, flood_model_put_new(&g->model, size, &call->number));
     } else if (c->role == CLIENT_LISTS) {
         send_take(call, pb_blob(&API_RANGE(FLOOD_FIRST, API_TO(FLOOD_END))->base));
+        if (g->sim->scenario->options[OPTION_MEMORY_POOLS] != 0 && rng_chance(&g->rng, 1, 2)) {
+            stall(g->sim, &c->pipe.answers, rng_between(&g->rng, 1, SLOW_READER_US));
+        }
     } else {
         send_take(call, pb_blob(&API_RANGE("Health")->base));
     }
@@ -338,10 +350,7 @@ static void fault_turn(struct sim_grpc *g)
         sim_pipe_break(sim, p);
     } else {
         struct pipe_buffer *b = rng_chance(&g->rng, 1, 2) ? &p->requests : &p->answers;
-        const uint64_t until_us = sim->now_us + rng_between(&g->rng, 1, 8 * mean_us);
-        b->stalled_until_us =
-            u64_max(b->stalled_until_us, u64_min(until_us, sim->scenario->length_us));
-        sim_count(sim, COUNT_PIPE_STALLS);
+        stall(sim, b, rng_between(&g->rng, 1, 8 * mean_us));
     }
 }
 

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "kv/replica/replica.h"
+#include "kv/replica/replica_defaults.h"
 #include "lab/sim/sim_internal.h"
 
 enum {
@@ -53,13 +54,31 @@ void sim_limits_draw_pools(const struct scenario *s, uint64_t now_us, struct rep
     const uint64_t clients = s->options[OPTION_GRPC] != 0
                                  ? rng_between(&rng, u64_min(api, API_CLIENTS_BYTES_MIN), api)
                                  : pool;
-    o->memory = (struct memory_request) {.limit = MEMORY_LIMIT, .request_bytes = clients / 4};
+    o->memory = (struct memory_request) {.limit = MEMORY_LIMIT,
+                                         .request_bytes = clients / 4,
+                                         .members = s->nodes};
     for (enum memory_size i = 0; i < MEMORY_SIZES; i++) {
         o->memory.sizes[i] = (struct memory_range) {.given = pool, .set = true};
     }
     o->memory.sizes[MEMORY_CLIENTS].given = u64_max(clients, 4); /* readers get a quarter */
     o->memory.sizes[MEMORY_LOG_ENTRIES].given = pool / POOL_BYTES_PER_ENTRY;
     o->memory.sizes[MEMORY_LOG_BYTES].given = o->trim_keep_bytes;
+    /* The API treats sizes that the plan has chosen differently from those that a user has set. */
+    if (s->options[OPTION_GRPC] != 0 && rng_chance(&rng, 1, 2)) {
+        o->memory.sizes[MEMORY_CLIENTS] = (struct memory_range) {.usual = DEFAULT_CLIENTS_BYTES};
+        o->memory.sizes[MEMORY_CALLS] = (struct memory_range) {.usual = pool};
+    }
+}
+
+enum pressure sim_limits_draw_pressure(const struct scenario *s, uint64_t now_us,
+                                       const struct replica_options *o)
+{
+    if (s->mode != SCENARIO_SAFETY || now_us >= s->length_us) {
+        return PRESSURE_NONE;
+    }
+    struct rng rng;
+    rng_init(&rng, ~o->consensus.seed ^ now_us);
+    return (enum pressure) rng_between(&rng, PRESSURE_NONE, PRESSURE_CRITICAL);
 }
 
 void sim_limits_check_backlog(struct sim *sim, struct node *n, bool starting)

@@ -8,10 +8,12 @@
  * With `option memory-pools`, a node has a memory plan whose limit any state exceeds, so it never
  * holds two states. A simulated state is too small to move a real plan. The node therefore draws
  * the sizes of its pools, and draws them again every few election timeouts. It raises no alarm.
+ * Instead of measuring its memory, it draws the pressure on its watch streams as well.
  */
 #ifndef SYNOD_LAB_SIM_SIM_LIMITS_H
 #define SYNOD_LAB_SIM_SIM_LIMITS_H
 
+#include "base/pressure.h"
 #include "lab/scenario/scenario.h"
 
 /* Fills in the scenario's options for the node whose seed is already in o->consensus. Returns how
@@ -20,6 +22,9 @@ uint64_t sim_limits_draw(const struct scenario *s, struct replica_options *o);
 
 /* Fills in the memory plan that the node with these options has at this time. */
 void sim_limits_draw_pools(const struct scenario *s, uint64_t now_us, struct replica_options *o);
+/* Returns the pressure that goes with that plan. It ends with the faults. */
+enum pressure sim_limits_draw_pressure(const struct scenario *s, uint64_t now_us,
+                                       const struct replica_options *o);
 
 struct sim;
 struct node;

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/version.h"
 #include "kv/replica/replica_link.h"
+#include "kv/watch/watch_feed.h"
 #include "lab/sim/sim_internal.h"
 #include "lab/sim/sim_limits.h"
 #include "lab/sim/sim_pipe.h"
@@ -41,6 +42,8 @@ static void pools_resize(const struct sim *sim, struct node *n)
         struct replica_options o = *replica_current_options(n->replica);
         limits_fill(sim, n, &o);
         replica_reload(n->replica, &o);
+        watch_hub_set_pressure(replica_watch_hub(n->replica),
+                               sim_limits_draw_pressure(sim->scenario, sim->now_us, &o));
     }
 }
 
@@ -363,6 +366,7 @@ static struct node_data_options data_options(struct sim *sim, struct node *n,
         .identity = identity,
         .members = &options->consensus.members,
         .machine = &options->state,
+        .memory = &options->memory,
         .format_max = options->format_max,
         .create = true,
         .open_key = open_key,

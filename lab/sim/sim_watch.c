@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "kv/replica/replica_backlog.h"
 #include "kv/state/auth/auth.h"
 #include "kv/state/session/session.h"
 #include "kv/watch/watch.h"
@@ -157,6 +158,13 @@ static void deliver(struct sim *sim, const struct sim_stream *s, const struct wa
     run_watched(sim->run, (uint32_t) (s - sim->streams), to, from->refusal);
 }
 
+static void stream_end(struct sim *sim, struct sim_stream *s)
+{
+    watch_stream_free(s->stream);
+    *s = (struct sim_stream){0};
+    run_stream_ended(sim->run, (uint32_t) (s - sim->streams));
+}
+
 /* Like a server, it looks only at streams that the hub has named. */
 void sim_streams_turn(struct sim *sim, const struct node *n)
 {
@@ -168,7 +176,9 @@ void sim_streams_turn(struct sim *sim, const struct node *n)
         struct watch_response response;
         while (s->node == n && s->named && s->credit > 0 && !run_over(sim->run)) {
             s->named = watch_stream_next(s->stream, &response);
-            if (s->named) {
+            if (s->named && response.refusal == ERR_LIMIT) {
+                stream_end(sim, s); /* This node lacks the memory, so its client tries another. */
+            } else if (s->named) {
                 s->credit--;
                 /* A response may stay queued while the node drops or unloads its state. */
                 const bool outlived = response.revision > state_revision(replica_state(n->replica));
@@ -179,15 +189,17 @@ void sim_streams_turn(struct sim *sim, const struct node *n)
             }
         }
     }
+    while ((s = watch_hub_overdrawn(replica_watch_hub(n->replica))) != NULL) {
+        replica_mark_planned(n->replica, MARK_MEMORY_STREAM_ENDED);
+        stream_end(sim, s);
+    }
 }
 
 void sim_streams_break(struct sim *sim, const struct node *n)
 {
     for (uint32_t i = 0; i < sim->scenario->streams; i++) {
         if (sim->streams[i].node == n) {
-            watch_stream_free(sim->streams[i].stream);
-            sim->streams[i] = (struct sim_stream){0};
-            run_stream_ended(sim->run, i);
+            stream_end(sim, &sim->streams[i]);
         }
     }
 }

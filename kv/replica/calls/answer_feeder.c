@@ -213,7 +213,7 @@ static void feed_fetch(struct answer_feed *feed)
     f->for_page = true;
     f->feed = feed;
     row_fetcher_list_missing(f, feed->result);
-    f->optional = f->count - 1;
+    f->optional = 0; /* The page was planned by the sizes of its rows, so all of them fit. */
     feed->fetch = f;
     row_fetcher_start(feed->feeder->fetcher, f);
 }
@@ -277,6 +277,7 @@ static void evict(struct answer_feeder *a)
         struct answer_feed *feed = list_entry(node, struct answer_feed, node);
         bool wanted = full || !list_empty(&feed->client->waiting);
         if (a->ctx->now_us - feed->used_us >= (wanted ? EVICT_WANTED_US : EVICT_US)) {
+            context_mark_planned(a->ctx, MARK_MEMORY_PAGE_EVICTED);
             feed_rest(feed, true);
         }
     }

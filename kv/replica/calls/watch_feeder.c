@@ -19,6 +19,9 @@ void watch_feeder_run(struct watch_feeder *w)
     if (watch_hub_borrows_memory(w->hub)) {
         context_mark_planned(w->ctx, MARK_MEMORY_EVENTS_EXCEED_POOL);
     }
+    if (watch_hub_awaits_stream_end(w->hub)) {
+        context_mark_planned(w->ctx, MARK_MEMORY_EVENTS_WAIT);
+    }
     while (watch_hub_next_fetch(w->hub, &wanted)) {
         struct fetch *f = row_fetcher_new(w->fetcher);
         f->revisions = wanted.revisions;

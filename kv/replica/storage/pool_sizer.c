@@ -36,6 +36,9 @@ static void resize(struct pool_sizer *s)
     o->results_bytes_max = u64_min(given->results_bytes_max, ctx->pools.results);
     watch_hub_set_bytes_max(s->watches->hub, u64_min(given->watch.bytes_max, ctx->pools.events));
     footprint_limit_cache(ctx->state, sizes[MEMORY_VALUES]);
+    if (footprint_cache_overflows(ctx->state)) {
+        context_mark(ctx, MARK_MEMORY_VALUES_EVICTED);
+    }
     consensus_limit_window(ctx->consensus, sizes[MEMORY_WINDOW]);
 }
 

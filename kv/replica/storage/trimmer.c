@@ -47,6 +47,7 @@ void trimmer_done(struct trimmer *t, struct log_pos pos)
     ASSERT(pos.index == t->in_flight);
     t->in_flight = 0;
     context_mark(t->ctx, MARK_REPLICA_TRIMMED);
+    context_mark_planned(t->ctx, MARK_MEMORY_LOG_TRIMMED);
     log_trim(t->ctx->log, pos);
     t->ctx->dirty = true;
 }
