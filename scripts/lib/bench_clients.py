@@ -1,7 +1,8 @@
-"""What scripts/bench measures of puts as applications send them: with TLS, or with etcd's Go client."""
+"""What scripts/bench measures of calls as applications send them: with TLS, or with etcd's Go client."""
 
 import json
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,7 @@ from synod_cluster import free_ports
 Figures = dict[str, Any]
 
 
-def with_tls(cluster: System, timed: dict[str, str]) -> Figures:
+def with_tls(cluster: System, keys: int, gets: dict[str, str], puts: dict[str, str]) -> Iterator[tuple[str, Figures]]:
     """Starts the cluster with a second port on each node, which requires a client certificate, and loads those."""
     issue_all(Path(cluster.dir), [("ca", "ca", None, CA, None), ("node", "node", "ca", LEAF, True)])
     ca, cert, key = (f"{cluster.dir}/{name}" for name in ("ca.crt", "node.crt", "node.key"))
@@ -25,7 +26,11 @@ def with_tls(cluster: System, timed: dict[str, str]) -> Figures:
     for node, url in zip(cluster.nodes.values(), urls, strict=True):
         node.start(*flags, f"http://{node.endpoint},{url}")
     cluster.wait_ready()
-    return dict(cluster.run("put", endpoints=",".join(urls), cacert=ca, cert=cert, key=key, **timed))
+    tls = {"endpoints": ",".join(urls), "cacert": ca, "cert": cert, "key": key}
+    fill = cluster.run("put", total=keys, key_space=keys, sequential=True, **tls)
+    assert not fill["failed"], fill
+    yield "get with TLS", cluster.run("get", key_space=keys, **tls, **gets)
+    yield "put with TLS", cluster.run("put", **tls, **puts)
 
 
 def with_go(cluster: System, program: str, timed: dict[str, str]) -> Figures:

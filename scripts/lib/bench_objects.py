@@ -14,13 +14,14 @@ from typing import Any
 
 from bench_cluster import LONG, RANGE, System, build_go, report
 from bench_links import call, revision
-from bench_reads import LIST_KEYS, fill_shuffled, history, paged_list, read_bytes, watched_puts
+from bench_reads import LIST_KEYS, fill_shuffled, history, paged_list, read_bytes, watched_puts, whole_list
 from raw_grpc import range_request
 
 Figures = dict[str, Any]
 
 KEYS, VALUE_BYTES, CLIENTS = 200_000, 12_000, 128
 SMALL_KEYS, SMALL_BYTES = 50_000, 1_000
+GROWTH = 3  # With this many times SMALL_KEYS, the store is far larger than the value cache.
 WATCHED_PUTS = 4_000
 COMPACTIONS = 8  # while as many puts as there are keys overwrite them
 IDLE_CORES = 0.1  # a cluster that uses less has no work left
@@ -173,7 +174,7 @@ def gets(cluster: System, keys: int, seconds: float) -> Figures:
 
 
 def measure_small(cluster: System, keys: int) -> Iterator[tuple[str, Figures]]:
-    """Reads values that are too small for value files. The restart empties each node's own cache."""
+    """Reads values that are too small for value files, from a store that fits the value cache and from a larger one."""
     fill_shuffled(cluster.by_rank()[0], keys, SMALL_BYTES)
     wait_until_idle(cluster)
     restart(cluster, SMALL_BYTES)
@@ -182,6 +183,16 @@ def measure_small(cluster: System, keys: int) -> Iterator[tuple[str, Figures]]:
     yield "lists: list", paged_list(cluster, others, keys, SMALL_BYTES)
     yield "lists: repeated list", paged_list(cluster, others, keys, SMALL_BYTES)
     yield "lists: history", history(cluster, last, keys, SMALL_BYTES)
+
+    old = revision(cluster.by_rank()[0])
+    fill_shuffled(cluster.by_rank()[0], GROWTH * keys, SMALL_BYTES)
+    wait_until_idle(cluster)
+    restart(cluster, SMALL_BYTES)
+    warm_page_cache(cluster)
+    nodes = cluster.by_rank()[:2]
+    yield "lists: old keys", whole_list(cluster, nodes, keys, SMALL_BYTES, keys_at=old)
+    yield "lists: large list", paged_list(cluster, nodes, GROWTH * keys, SMALL_BYTES)
+    yield "lists: one response", whole_list(cluster, nodes, (GROWTH - 1) * keys, SMALL_BYTES)
 
 
 def measure(cluster: System, keys: int, seconds: float, etcdctl: str | None) -> Iterator[tuple[str, Figures]]:

@@ -21,6 +21,7 @@ Figures = dict[str, Any]
 TXN, WATCH = "/etcdserverpb.KV/Txn", "/etcdserverpb.Watch/Watch"
 LIST_KEYS, PAGE_KEYS = 5_000, 500
 TXN_BYTES = 50_000  # A request has to fit the first window of HTTP/2.
+FILL_CLIENTS = 16
 LAST_VALUE = b"this is the last event"
 
 
@@ -102,9 +103,13 @@ def fill_shuffled(node: Node, keys: int, value_bytes: int) -> None:
     rng = random.Random(1)
     order, value = rng.sample(range(keys), keys), field(2, rng.randbytes(value_bytes))
     count = TXN_BYTES // value_bytes
-    for at in range(0, keys, count):
+
+    def write(at: int) -> bytes:
         puts = (field(2, field(2, field(1, key(number)) + value)) for number in order[at : at + count])
-        assert ask(node, TXN, b"".join(puts)), "a transaction has failed"
+        return bytes(ask(node, TXN, b"".join(puts)))
+
+    with ThreadPoolExecutor(FILL_CLIENTS) as pool:
+        assert all(pool.map(write, range(0, keys, count))), "a transaction has failed"
 
 
 def paged_list(cluster: System, nodes: list[Node], keys: int, value_bytes: int) -> Figures:
@@ -117,6 +122,20 @@ def paged_list(cluster: System, nodes: list[Node], keys: int, value_bytes: int) 
                     limit, end = min(PAGE_KEYS, keys - at), at - at % LIST_KEYS + LIST_KEYS
                     page = reader.call(RANGE, field(1, key(at)) + field(2, key(end)) + field(3, limit))
                     assert sum(map(len, page)) > limit * value_bytes, "a page is incomplete"
+    return run
+
+
+def whole_list(cluster: System, nodes: list[Node], keys: int, value_bytes: int, keys_at: int = 0) -> Figures:
+    """Lists the first keys in one response at each node. With the revision `keys_at`, it lists only the keys of then."""
+    request = field(1, key(0)) + field(2, key(keys))
+    size = value_bytes
+    if keys_at:
+        request += field(4, keys_at) + field(8, 1)
+        size = len(key(0))
+    with measured(cluster, keys * len(nodes), value_bytes) as run:
+        for node in nodes:
+            with contextlib.closing(Reader(node)) as reader:
+                assert sum(map(len, reader.call(RANGE, request))) > keys * size, "the list is incomplete"
     return run
 
 

@@ -8,23 +8,31 @@ from typing import Any
 from bench_report import CPU, P_50, P_99, RATE, Figure, Report
 from bench_spread import rounded
 
-NAMES = ["one", "get", "watch", "lists", "leveldb", "failover"]  # These measurements give the rows below.
+NAMES = ["one", "get", "watch", "lists", "leveldb", "tls", "failover"]  # These give the rows below.
 COLUMNS = {"etcd": "etcd", "raft": "Raft", "paxos": "Basic Paxos", "multipaxos": "Multi-Paxos"}
 ROWS = {
     "256-byte puts": ("put on segments", RATE),
     "256-byte puts, log on LevelDB": ("put on leveldb", RATE),
+    "256-byte puts with TLS": ("put with TLS", RATE),
     "12 kB puts": ("fill on segments", RATE),
     "12 kB puts, log on LevelDB": ("fill on leveldb", RATE),
     "puts with 100 watchers each": ("watch", RATE),
     "256-byte gets": ("get", RATE),
-    "keys listed, cold cache": ("lists: list", RATE),
-    "keys listed, warm cache": ("lists: repeated list", RATE),
+    "256-byte gets with TLS": ("get with TLS", RATE),
+    "keys listed, store within the cache": ("lists: list", RATE),
+    "keys listed, store beyond the cache": ("lists: large list", RATE),
     "median put latency, one client": ("one", P_50),
     "p99 put latency, 256 clients": ("put on segments", P_99),
     "CPU time per put": ("put on segments", CPU),
     "failover after `kill -9`": ("failover", Figure("seconds", " ms", 0.001)),
 }
-HEADLINES = ["256-byte puts, log on LevelDB", "256-byte puts", "256-byte gets", "keys listed, cold cache"]
+HEADLINES = [
+    "256-byte puts, log on LevelDB",
+    "256-byte puts",
+    "256-byte gets",
+    "keys listed, store within the cache",
+    "keys listed, store beyond the cache",
+]
 MARKED = re.compile(r"(<!-- begin of the (summary|headlines|results) -->\n).*?(<!-- end of the \2 -->\n)", re.DOTALL)
 
 
