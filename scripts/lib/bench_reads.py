@@ -126,7 +126,7 @@ def paged_list(cluster: System, nodes: list[Node], keys: int, value_bytes: int) 
 
 
 def whole_list(cluster: System, nodes: list[Node], keys: int, value_bytes: int, keys_at: int = 0) -> Figures:
-    """Lists the first keys in one response at each node. With the revision `keys_at`, it lists only the keys of then."""
+    """Lists the first keys in one response at each node. With `keys_at`, it lists no values, at that revision."""
     request = field(1, key(0)) + field(2, key(keys))
     size = value_bytes
     if keys_at:
