@@ -306,6 +306,11 @@ static void explain_health(struct findings *list, const char *who, const struct 
                          "%.60s; check the disks, and that large packets pass "
                          "between this node and the others in both directions (MTU)",
                          error);
+        } else if (refusal_begins(error, REFUSAL_LOG_DAMAGED) && view->known->n_members == 1) {
+            findings_add(list, FINDING_PROBLEM, who,
+                         "%.2000s; this node is the only member and may stop at any time, so take "
+                         "a backup, and do not restart it",
+                         error);
         } else if (refusal_begins(error, REFUSAL_LOG_DAMAGED)) {
             const Api__ConfigurationMember *self = why_member(view->known, view->known->node);
             findings_add(list, FINDING_PROBLEM, who,

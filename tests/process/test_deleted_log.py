@@ -71,6 +71,7 @@ def test_the_last_copy_still_gives_a_backup(store):
         c.put("k", "v")
         delete(c[1].data_dir)
         c[1].says("log was deleted")
+        assert b"is the only member and may stop at any time, so take a backup" in c.cli("why").stdout
         assert synod("put", "k", "lost", "--endpoints", c[1].endpoint, "--timeout", "200ms").returncode != OK
         assert c.get("k") == "v"
         assert synod("snapshot", "save", f"{c.dir}/backup", "--endpoints", c[1].endpoint).returncode == OK
