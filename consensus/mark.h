@@ -205,10 +205,12 @@
     X(MEMORY_ACCEPT_DROPPED, "memory_accept_dropped", MARK_BOTH_PAXOS)                             \
     X(MEMORY_FORWARD_REFUSED, "memory_forward_refused", MARK_ANY)                                  \
     X(MEMORY_WINDOW_FULL, "memory_window_full", MARK_ANY)                                          \
+    X(MEMORY_CHUNK_WAITS, "memory_chunk_waits", MARK_ANY)                                          \
     X(MEMORY_CHUNK_DROPPED, "memory_chunk_dropped", MARK_ANY)                                      \
     X(MEMORY_BATCH_BUFFER_FREED, "memory_batch_buffer_freed", MARK_ANY)                            \
     /* the state's disk lags; committed entries were evicted before they were applied */           \
     X(MEMORY_APPLY_WAITS, "memory_apply_waits", MARK_ANY)                                          \
+    X(MEMORY_ENTRIES_EVICTED, "memory_entries_evicted", MARK_ANY)                                  \
     X(MEMORY_ENTRIES_READ_BACK, "memory_entries_read_back", MARK_ANY)                              \
     /* readers: of rows, of the pages of large answers, and of events */                           \
     X(MEMORY_FETCH_WAITS, "memory_fetch_waits", MARK_ANY)                                          \

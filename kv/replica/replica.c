@@ -767,6 +767,15 @@ static void trim(struct replica *r)
     }
 }
 
+static void evict(struct replica *r)
+{
+    const uint64_t first = log_mem_first(r->ctx.log);
+    log_evict_committed(r->ctx.log); /* M1 */
+    if (log_mem_first(r->ctx.log) > u64_max(first, log_applied(r->ctx.log) + 1)) {
+        context_mark_planned(&r->ctx, MARK_MEMORY_ENTRIES_EVICTED);
+    }
+}
+
 static int turn(struct replica *r)
 {
     struct context *ctx = &r->ctx;
@@ -791,7 +800,7 @@ static int turn(struct replica *r)
     defragmenter_run(&r->defragmenter);
     trim(r);
     write_queue_stage_turn(&r->writes);
-    log_evict_committed(ctx->log); /* M1 */
+    evict(r);
     link_meter_run(&r->meter);
     r->clock.hindered[STAGE_QUEUE] = ctx->leader == 0 || !state_check_confirmed(&r->check);
     r->clock.hindered[STAGE_APPLY] = applier_waits_for_disk(&r->applier);

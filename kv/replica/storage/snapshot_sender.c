@@ -118,6 +118,9 @@ static void window_fill(struct snapshot_sender *tx, const struct peer *peer)
         }
         chunk_send(tx, s, m);
     }
+    if (s->open && !s->busy) {
+        context_mark_planned(tx->ctx, MARK_MEMORY_CHUNK_WAITS);
+    }
 }
 
 void snapshot_sender_job_done(struct snapshot_sender *tx, const struct snapshot_job *job)
