@@ -168,6 +168,8 @@ static void stream_end(struct sim *sim, struct sim_stream *s)
 /* Like a server, it looks only at streams that the hub has named. */
 void sim_streams_turn(struct sim *sim, const struct node *n)
 {
+    /* Without a memory plan, a watcher that is canceled for its size is a violation (K5). */
+    const bool planned = sim->scenario->options[OPTION_MEMORY_POOLS] != 0;
     struct sim_stream *s;
     while ((s = watch_hub_next_ready(replica_watch_hub(n->replica))) != NULL) {
         s->named = true;
@@ -176,7 +178,7 @@ void sim_streams_turn(struct sim *sim, const struct node *n)
         struct watch_response response;
         while (s->node == n && s->named && s->credit > 0 && !run_over(sim->run)) {
             s->named = watch_stream_next(s->stream, &response);
-            if (s->named && response.refusal == ERR_LIMIT) {
+            if (s->named && planned && response.refusal == ERR_LIMIT) {
                 stream_end(sim, s); /* This node lacks the memory, so its client tries another. */
             } else if (s->named) {
                 s->credit--;
