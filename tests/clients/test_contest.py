@@ -41,7 +41,7 @@ def test_fault_reaches_the_leader(etcd, fault, monkeypatch):
 
 def test_no_message_crosses_a_partition(etcd):
     """After five seconds etcd gives up its streams, and tries other connections."""
-    cell = contest(etcd, f"length 12s\n{CLIENTS}\nmix put 1\nat 0s isolate all")
+    cell = contest(etcd, f"length 17s warm-up 7s\n{CLIENTS}\nmix put 1\nat 5s isolate all")
     assert cell["measures"]["gap_us"]["median"] == 10_000_000  # This is all the time after the warm-up.
     assert cell["measures"]["unknown"]["median"] > 0
 
@@ -57,7 +57,7 @@ def test_verify_as_a_user_across_a_crash():
             assert synod(*command.split(), "--endpoints", c[1].endpoint).returncode == OK
         expect(sim("verify", "--endpoints", c[1].endpoint), USAGE, err="log in with --user")
         with Verifier(c, "--user", "root:top") as v:
-            v.counts("writes")
+            v.counts("writes", 40)  # A verdict needs an answer to each kind of call.
             c.kill(1)
             v.counts("failed")
             v.interrupt()

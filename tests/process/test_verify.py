@@ -22,7 +22,7 @@ def test_killed_leader_is_green_and_other_keys_and_their_history_stay():
         for key in "r0", "r0", "/synod-verify/mine":
             c.put(key, "kept")
         with Verifier(c, "--history", "history.jsonl", *PATIENT) as v:
-            v.counts("writes")
+            v.counts("writes", 40)  # A verdict needs an answer to each kind of call.
             c.kill(c.wait_leader())
             v.counts("failed")
             v.interrupt()
