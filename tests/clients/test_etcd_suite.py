@@ -74,8 +74,9 @@ def chosen_tests() -> list[str]:
 
 
 def runs_alone(test: str) -> bool:
-    """These cannot share the CPUs: they hash dozens of passwords, or use tokens that soon expire."""
-    return bool(re.search("Perm$|JWT", test))
+    """These cannot share the CPUs: they hash dozens of passwords, use tokens that soon expire, or start etcdctl
+    hundreds of times before one deadline."""
+    return bool(re.search("Perm$|JWT|TinySnapshotCatchup|VerifyHashKV|CertCNWithWithConcurrent", test))
 
 
 def has_passed(output: str) -> bool:

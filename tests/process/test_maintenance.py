@@ -128,7 +128,7 @@ def test_hash_snapshot_auth_and_downgrade_over_json():
 
 # Continues the page with garbage to give back, and with the whole output of `synod hash`.
 AFTER_THE_PAGE = localized(r"""
-you$ head -c 1000000 /dev/urandom | synod put large -
+you$ head -c 1000000 /dev/urandom | synod put large - --timeout 25s
 OK
 you$ synod put large small
 OK
