@@ -31,7 +31,8 @@ def test_the_pages_that_use_a_local_cluster(run):
         "docs/guide/networks.md",
     ):
         run("".join(blocks(page)))
-    run(BREAK)
+    # The put may have to wait for an election.
+    run(BREAK.replace("synod put ", "synod put --timeout 1m "))
 
 
 def test_the_protocol_is_watched(run):
