@@ -114,6 +114,10 @@ static bool take_record(struct wal *w, struct bytes bytes)
         (type != TYPE_ENTRY && f[ENTRY_REQUEST].id != 0)) {
         return false;
     }
+    /* Every entry has an index. A damaged tag can hide both the data and its checksum. */
+    if (type == TYPE_ENTRY && f[ENTRY_INDEX].number == 0) {
+        return false;
+    }
     if (w->on_member != NULL) {
         return take_restored(w, type, f);
     }
