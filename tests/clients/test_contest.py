@@ -57,7 +57,7 @@ def test_verify_as_a_user_across_a_crash():
             assert synod(*command.split(), "--endpoints", c[1].endpoint).returncode == OK
         expect(sim("verify", "--endpoints", c[1].endpoint), USAGE, err="log in with --user")
         with Verifier(c, "--user", "root:top") as v:
-            v.counts("writes", 40)  # A verdict needs an answer to each kind of call.
+            v.wait_each_kind()
             c.kill(1)
             v.counts("failed")
             v.interrupt()
@@ -97,7 +97,7 @@ def test_verify_is_green_through_kills_pauses_compactions_and_the_grpc_proxy(etc
                 wait_for(lambda: synod("put", "other", "2", "--endpoints", node.endpoint).returncode == OK, "a leader")
                 assert synod("compact", str(revision), "--endpoints", node.endpoint).returncode == OK
 
-            v.counts("writes")
+            v.wait_each_kind()
             for number in c.ids:
                 node, other = c[number], c[number % 3 + 1]
                 command = node.process.args

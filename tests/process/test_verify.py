@@ -22,7 +22,7 @@ def test_killed_leader_is_green_and_other_keys_and_their_history_stay():
         for key in "r0", "r0", "/synod-verify/mine":
             c.put(key, "kept")
         with Verifier(c, "--history", "history.jsonl", *PATIENT) as v:
-            v.counts("writes", 40)  # A verdict needs an answer to each kind of call.
+            v.wait_each_kind()
             c.kill(c.wait_leader())
             v.counts("failed")
             v.interrupt()
@@ -44,7 +44,7 @@ def test_store_that_stays_down_has_no_verdict_and_the_advice_removes_the_keys():
     with Cluster(1) as c:
         c.start()
         with Verifier(c, *PATIENT) as v:
-            v.counts("writes")
+            v.wait_changed_key()
             c.kill()
             v.interrupt()
             wait_for(lambda: "Stopped" in v.output(), "the load to end")
@@ -62,7 +62,7 @@ def test_quota_lowers_the_budget_then_stops_the_load_and_then_refuses_it():
         with Verifier(c, "--rate", "3000", *PATIENT) as v:
             v.ends(GREEN, r"budget of 0\.1\d* MiB", "the byte budget is spent")
         with Verifier(c, "--rate", "10", *PATIENT) as v:
-            v.counts("writes")
+            v.wait_changed_key()
             c.put("large", "x" * 790_000)
             v.ends(GREEN, "the store is getting full")
         expect(sim("verify", "--endpoints", c[1].endpoint, *PATIENT), USAGE, err="75 % of its quota")

@@ -26,7 +26,7 @@ KEY, COMPARE, THEN, SUCCEEDED, RESPONSES, KVS, EVENTS = 1, 1, 2, 2, 3, 2, 11
 REVISION, START, FIRST_PUT, FOUND = (1, 3), (1, 3), (THEN, 2), (RESPONSES, 1, KVS)
 MOD, VERSION, COUNT, RANGE_END, DELETED, TTL = 3, 4, 4, 2, 2, 1
 NOT_FOUND = 5
-CALLS = 400  # In this many calls, each kind occurs.
+CALLS = 900  # In this many calls, each kind occurs. The rarest is one in 42.
 MISSING = "missed a change.*key "
 
 

@@ -35,7 +35,21 @@ class Verifier:
         """Waits until the lines from now on add up to this many "writes", "reads" or "failed" calls."""
         start = len(self.output())
         line = re.compile(r"^ *\d+s +(?P<writes>\d+) +(?P<reads>\d+) +(?P<failed>\d+) ", re.M)
-        wait_for(lambda: sum(int(m[column]) for m in line.finditer(self.output(), start)) >= least, column)
+
+        def total():
+            return sum(int(m[column]) for m in line.finditer(self.output(), start))
+
+        wait_for(lambda: total() >= least, column, progress=total)
+
+    def wait_changed_key(self):
+        """Waits until a write has changed a key. The column also counts failed comparisons and deletes of
+        missing keys, but about half of the writes are puts."""
+        self.counts("writes", 30)
+
+    def wait_each_kind(self):
+        """Waits until each kind of call has been answered, because a kind that only fails leaves no verdict.
+        The rarest kind is one in 22 reads, so fewer than one in 100 million runs miss it."""
+        self.counts("reads", 400)
 
     def interrupt(self):
         self.process.send_signal(signal.SIGINT)
