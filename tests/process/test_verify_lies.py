@@ -352,7 +352,7 @@ class CompactionBeforeWatches(Liar):
         return self.forward(method, request)
 
     def watch(self, request: Message) -> Iterator[Message]:
-        wait_for(lambda: self.lied, "the compaction")
+        wait_for(lambda: self.lied, "the compaction", progress=lambda: self.calls)
         return super().watch(request)
 
 
@@ -377,7 +377,7 @@ class CompactionBeforeWatches(Liar):
 def test_verdict_says_what_was_checked(cluster: Cluster, store: type[Liar], code: int, texts: list[str]) -> None:
     proxy = store(cluster[1].client_port)
     with verify(cluster, proxy) as v:
-        wait_for(lambda: proxy.calls > CALLS, "enough calls")
+        wait_for(lambda: proxy.calls > CALLS, "enough calls", progress=lambda: proxy.calls)
         v.interrupt()
         v.ends(code, *texts)
 
@@ -392,6 +392,6 @@ def test_endpoint_that_never_answers_is_named_and_green(cluster: Cluster) -> Non
     port = cluster[1].client_port
     up, down = Liar(port), DownAfterTheStart(port)
     with verify(cluster, up, down) as v:
-        wait_for(lambda: up.calls > CALLS, "enough calls")
+        wait_for(lambda: up.calls > CALLS, "enough calls", progress=lambda: up.calls)
         v.interrupt()
         v.ends(GREEN, rf"Never answered: node 2 \({down.endpoint}\)\.", "Lost writes: none of")
