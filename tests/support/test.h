@@ -20,7 +20,12 @@
 #include <stdio.h>
 #include <string.h>
 
+/* cmocka 2 deprecates assert_in_range, which has no replacement in cmocka 1. Version 2.0.1 knows
+ * only the misspelled switch. cmocka 2 also takes the name stop, which tests use. */
+#define CMOCKA_DISABLE_DEPRECATION_WARNINGS
+#define CMOCKA_DISABLE_DEPRECTATION_WARNINGS
 #include <cmocka.h>
+#undef stop
 
 #include "base/assert.h"
 #include "base/err.h"
