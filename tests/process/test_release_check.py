@@ -18,7 +18,8 @@ one two fresh-seeds mutants other test-release:
 
 @pytest.fixture
 def tree(tmp_path: Path) -> Path:
-    subprocess.run(["cp", "--parents", "scripts/release-check", ".gitignore", tmp_path], cwd=ROOT, check=True)
+    files = ["scripts/release-check", "scripts/skip-part", ".gitignore"]
+    subprocess.run(["cp", "--parents", *files, tmp_path], cwd=ROOT, check=True)
     (tmp_path / "Makefile").write_text(MAKEFILE)
     subprocess.run("touch a.c && git init -q && git add .", shell=True, cwd=tmp_path, check=True)
     return tmp_path
@@ -29,6 +30,7 @@ def check(tree: Path, *parts: str, **variables: str) -> tuple[int, list[str]]:
     env = {"PATH": os.environ["PATH"], **variables}
     command = [f"{tree}/scripts/release-check", *(parts or ("one", "two"))]
     done = subprocess.run(command, env=env, capture_output=True, text=True, check=False)
+    print(done.stdout)
     return done.returncode, [line.split()[1] for line in done.stdout.splitlines() if line.startswith("ran ")]
 
 
@@ -37,6 +39,16 @@ def test_only_a_failed_part_runs_again_and_it_keeps_its_seed(tree: Path) -> None
     assert check(tree) == (0, ["one"])
     assert check(tree) == (0, [])
     assert len(set((tree / "build/seeds").read_text().split())) == 1
+
+
+def test_a_skipped_part_blocks_nothing_and_is_no_pass(tree: Path, capsys) -> None:
+    skip = "scripts/skip-part the mirror is down"
+    assert check(tree, DURING_one=skip) == (0, ["one", "two"])
+    said = capsys.readouterr().out
+    assert "release-check: one skipped, because the mirror is down\nrelease-check: 1 passed, 1 skipped" in said
+    assert check(tree, DURING_one=f"{skip}; false") == (1, ["one"])
+    assert check(tree) == (0, ["one"])
+    assert check(tree) == (0, [])
 
 
 @pytest.mark.parametrize("change", ["echo x >a.c", "rm a.c", "touch new.c", "echo x >local.mk"])
