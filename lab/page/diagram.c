@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/replica/core/message_trace.h"
 #include "lab/support/own_engine.h"
 
 /* ---- Recording ---- */
@@ -105,13 +106,13 @@ static void record_message(void *ctx, const struct message *m, uint64_t send_us,
         .time_us = send_us,
         .end_us = arrive_us,
         .epoch = m->epoch,
-        .index = m->entries_count > 0 ? m->entries[0].index : m->pos.index,
-        .last = m->entries_count > 0 ? m->entries[m->entries_count - 1].index : m->last,
+        .index = message_slots(m).first,
+        .last = message_slots(m).last,
+        .note = message_remark(m),
         .commit = m->commit,
         .ctx = m->ctx,
         .node = m->from,
         .to = m->to,
-        .entries = m->entries_count,
         .engine = m->engine,
         .kind = DIAGRAM_MESSAGE,
         .message = m->type,

@@ -7,7 +7,7 @@
 
 #include "lab/page/diagram.h"
 
-enum { STEP_TEXT_MAX = 256, COLUMN_MIN = 16, COLUMN_MAX = 30, WIDTH_WANTED = 132 };
+enum { STEP_TEXT_MAX = 256 };
 
 /* Appends a step as its file has it, without `at` and the time. A longer label is cut. */
 static void say_step(const struct scenario_step *step, char text[DIAGRAM_TEXT_MAX])
@@ -64,7 +64,6 @@ int diagram_text(const struct diagram *d, FILE *out)
 {
     const struct run_result *r = d->options->result;
     const uint32_t nodes = d->options->scenario->nodes;
-    const uint64_t column = (WIDTH_WANTED - DIAGRAM_TIME_WIDTH) / nodes;
     struct diagram_lane lanes[SCENARIO_NODES_MAX];
     char verdict[sizeof r->property + sizeof r->text + 2];
     struct buf text;
@@ -76,7 +75,6 @@ int diagram_text(const struct diagram *d, FILE *out)
         .lanes = lanes,
         .lanes_count = SCENARIO_NODES_MAX,
         .lanes_drawn = nodes,
-        .column = (int) u64_min(u64_max(column, COLUMN_MIN), COLUMN_MAX),
         .label = diagram_label,
         .ctx = d,
         .verdict = d->red ? verdict : NULL,
@@ -84,10 +82,7 @@ int diagram_text(const struct diagram *d, FILE *out)
     };
     buf_init(&text, SIZE_MAX / 2);
     diagram_print(&d->view, &layout, &text);
-    (void) fprintf(out,
-                   "%s: %zu of %zu events, %.6f s to %.6f s (%s)\n"
-                   "# leads, | up, blank down; >2 sent to 2, <1 arrives from 1, ! fault, * leader, "
-                   "<- -> call and answer\n%.*s",
+    (void) fprintf(out, "%s: %zu of %zu events, %.6f s to %.6f s (%s)\n%.*s",
                    d->options->name, d->view.count, d->total, (double) d->view.from_us / 1e6,
                    (double) d->view.to_us / 1e6, d->why, (int) text.size, (const char *) text.data);
     buf_release(&text);

@@ -39,13 +39,21 @@ Line = collections.namedtuple("Line", "time node text")
 
 
 def lines_of(diagram):
-    """Each line belongs to the node in whose column its text begins."""
-    heading = re.search(r"^ +seconds .*", diagram, re.M)[0]
-    lanes = [(found.start(), int(found[0])) for found in re.finditer(r"(?<= )\d+", heading)]
-    return [
-        Line(float(found[1]), max(lane for lane in lanes if lane[0] <= found.start(2) - found.start())[1], found[2])
-        for found in re.finditer(r"^ +(\d+\.\d{6})  [|# ]*(.*?)[|# ]*$", diagram, re.M)
-    ]
+    """A broadcast becomes a line for each receiver."""
+    nodes = re.search(r"^ +seconds (.*)", diagram, re.M)[1].split()
+    joined = re.sub(r"\n {14}[|# ]+", " ", diagram)
+    lines = []
+    for time, node, text in re.findall(r"^ +(\d+\.\d{6})  [-<>xo@|# ]+  (\d+) ?(.*)", joined, re.M):
+        texts = [text]
+        if sent := re.fullmatch(r">(\S+) (.*?)(?: \(lost to (.*)\))?", text):
+            receivers = [n for n in nodes if n != node] if sent[1] == "all" else sent[1].split(",")
+            texts = [f">{n} {sent[2]}" + " (lost)" * (n in (sent[3] or "").split(",")) for n in receivers]
+        lines += [Line(float(time), int(node), each) for each in texts]
+    return lines
+
+
+def unfolded(diagram):
+    return "\n".join(line.text for line in lines_of(diagram)) if " seconds " in diagram else ""
 
 
 def messages(lines, sign=">"):
@@ -106,7 +114,7 @@ def test_a_real_put_has_the_messages_of_a_simulated_one(nodes, tmp_path):
             real = lines_of(text)
             assert by_role(real) == by_role(simulated), text
             assert messages(real, "<") == messages(real), text
-            syncs = [float(ms) for ms in re.findall(r"sync[ \d]*: ([\d.]+) ms", text)]
+            syncs = [float(ms) for ms in re.findall(r"sync[^:\n]*: ([\d.]+) ms", text)]
             count, rounds = messages(real).total(), 2 if engine == "paxos" else 1
             assert count == (nodes - 1) * (2 * rounds + 1) + forwarded, text
             assert text.endswith(f"\n{count} messages and {len(syncs)} syncs\n"), text
@@ -116,6 +124,21 @@ def test_a_real_put_has_the_messages_of_a_simulated_one(nodes, tmp_path):
             assert ("#" in text.partition("seconds")[2]) == (engine != "paxos"), text
             said = {wording(line.text) for line in real}
             assert {wording(line.text) for line in lines_of(quoted[0].splitlines()[0] + "\n" + excerpt)} <= said, text
+
+
+@pytest.mark.parametrize("engine", ["paxos", "multipaxos", "raft"])
+def test_messages_name_their_epoch_and_slot_and_five_lanes_fit(engine, tmp_path):
+    script = tmp_path / "cut.fault"
+    script.write_text("scenario 2\nnodes 5\nlength 4s\nclients 2 rate 5\nmix put 1\nat 1s isolate 5 for 2s\n")
+    text = expect(sim("show", "--scenario", script, "-e", engine, "--from", "0.5s", "--max", 5000), GREEN).stdout
+    assert max(map(len, text.splitlines()[1:])) <= 80
+    for row in text.partition("seconds")[2].splitlines()[1:]:
+        assert set(row[14:31:4]) <= set("|#o@"), row
+    named = re.findall(r"(?m)\d(?:[<>]\S+ (?:prepare|promise|accept|accepted|append)| promises| accepts)\b(.*)", text)
+    epoch = r"t\d+" if engine == "raft" else r"b\d+\.\d"
+    assert named and all(re.match(rf" {epoch} (from )?slots? \d", rest) for rest in named), text
+    assert re.search(rf"-x.  \d>all (accept|append|prepare) {epoch} slot \d+ \(lost to 5\)", text), text
+    assert engine != "multipaxos" or re.search(rf"(?m)empty accepted {epoch}$", text), text
 
 
 def test_a_trace_shows_an_election_and_what_is_lost():
@@ -129,9 +152,10 @@ def test_a_trace_shows_an_election_and_what_is_lost():
         lines = lines_of(text)
         assert [line.node for line in lines if line.text == "! unreachable"] == [old], text
         assert [line.node for line in lines if line.text.startswith("* leader of")][-1] == c.wait_leader(), text
-        assert any(re.fullmatch(r">\d vote", line.text) for line in lines), text
-        assert re.search(rf">{old} vote_request \d+ \(lost\)", text), text
-        assert "heartbeat" not in text and "gossip" not in text and "empty append (lost)" not in text, text
+        assert any(re.fullmatch(r">\d vote t\d+", line.text) for line in lines), text
+        assert re.search(rf">{old} vote_request t\d+ up to slot \d+ \(lost\)", unfolded(text)), text
+        assert "heartbeat" not in text and "gossip" not in text, text
+        assert not re.search(r"empty append.*lost", text), text
         assert f"at least {messages(lines).total()} messages" in text, text
         assert re.search(rf"Events of n{old} may be missing: .*\nat least \d+ messages", text), text
 
@@ -148,12 +172,12 @@ def test_an_empty_message_is_drawn_only_if_it_arrives(engine, kind):
         away = leader % 3 + 1
         c.command("isolate", f"n{away}")
         flags, probe, put = (*TIMEOUT, "--max", 5000, "--for", "1s"), f">{away} empty {kind}", put_at(c, leader)
-        wait_for(lambda: probe in trace(c, *put, flags=(*flags, "--all")), "the leader to ask again")
-        assert not re.search(rf">{away} (empty|{kind}(?! \d))", trace(c, *put, flags=flags))
+        wait_for(lambda: probe in unfolded(trace(c, *put, flags=(*flags, "--all"))), "the leader to ask again")
+        assert not re.search(rf">{away} (empty|{kind}(?! \S+ slot))", unfolded(trace(c, *put, flags=flags)))
         heal = shlex.join([SYNOD, "cluster", "heal", "--dir", c.dir])
         get = shlex.join([SYNOD, "get", "k", "--endpoints", c[away].endpoint, "--timeout", CALL_TIMEOUT])
         text = trace(c, "sh", "-c", f"{heal} && {get}", flags=flags)
-        assert text.count(probe) <= text.count(f"<{leader} empty {kind}"), text
+        assert unfolded(text).count(probe) <= text.count(f"<{leader} empty {kind}"), text
         assert re.search(rf"\b{messages(lines_of(text)).total()} messages and", text), text
 
 
@@ -164,7 +188,7 @@ def test_the_total_counts_the_drawn_syncs_even_if_they_ran_as_one():
 
         def combined():
             text = trace(c, *bench, flags=(*TIMEOUT, "--max", 5000))
-            drawn = len(re.findall(r"sync[ \d.]*: [\d.]+ ms", text))
+            drawn = len(re.findall(r"sync[^:\n]*: [\d.]+ ms", text))
             assert text.endswith(f" and {drawn} syncs\n"), text
             return (found := re.search(r"the disks did only (\d+)", text)) and int(found[1]) < drawn
 

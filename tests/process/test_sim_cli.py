@@ -417,7 +417,7 @@ def test_a_picture_of_a_wrong_read_ends_with_its_answer_and_not_with_the_run():
 
 def test_first_pictures_begin_with_an_election():
     text = expect(sim("show", "raft:42"), GREEN, "from the first election on").stdout
-    assert "candidate" in text.splitlines()[3] and "* leader" in text, text
+    assert "candidate" in text.splitlines()[5] and "* leader" in text, text
     for engine, leaders in ("raft", 1), ("multipaxos", 1), ("paxos", 0):
         text = expect(sim("show", "--scenario", os.path.join(ROOT, "docs/learn/one-put.fault"), "-e", engine,
                           "--to", "0.6s"), GREEN).stdout

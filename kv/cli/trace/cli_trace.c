@@ -11,7 +11,7 @@
 #include "kv/cli/keys/cli_child.h"
 #include "kv/cli/trace/trace_reader.h"
 
-enum { WIDTH_DEFAULT = 80, LAST_LANE_WIDTH = 24, COLUMN_MIN = 8, COLUMN_MAX = 30 };
+enum { BROADCAST_US = 20 * 1000 };
 
 /* What is in flight at the end gets this fraction of --timeout to arrive. */
 enum { FINISH_DIVISOR = 5 };
@@ -93,9 +93,7 @@ static void label(const void *none, const struct diagram_event *e, char text[DIA
         return;
     }
     diagram_words(e, text);
-    if (trace_is_probe(e)) {
-        (void) snprintf(text, DIAGRAM_TEXT_MAX, "empty %s", message_name(e->message));
-    } else if (e->kind == TRACE_DURABLE && e->end_us != 0) {
+    if (e->kind == TRACE_DURABLE && e->end_us != 0) {
         char slots[48];
         (void) snprintf(slots, sizeof slots, "%.47s", text + strcspn(text, " "));
         (void) snprintf(text, DIAGRAM_TEXT_MAX, "sync%s: %.2f ms", slots,
@@ -110,19 +108,15 @@ static void print_diagram(const struct trace_reader *r, const struct diagram_vie
     for (uint32_t i = 0; i < r->count; i++) {
         lanes[i] = (struct diagram_lane) {r->nodes[i].id, r->nodes[i].name};
     }
-    const uint64_t width = u64_max(cli->columns, WIDTH_DEFAULT);
-    const uint64_t column =
-        (width - DIAGRAM_TIME_WIDTH - LAST_LANE_WIDTH) / u64_max(r->count - 1, 1);
     const struct diagram_layout layout = {
         .lanes = lanes,
         .lanes_count = r->count,
         .lanes_drawn = r->count,
         .origin_us = v->from_us,
-        .column = (int) u64_min(u64_max(column, COLUMN_MIN), COLUMN_MAX),
+        .width = cli->columns,
+        .broadcast_us = BROADCAST_US,
         .label = label,
     };
-    cli_print(cli,
-              "# leads, | up, blank down; >2 sent to 2, <1 arrives from 1, <- call, -> answer\n");
     diagram_print(v, &layout, &cli->out);
 }
 

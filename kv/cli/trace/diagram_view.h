@@ -16,9 +16,8 @@
 #define DIAGRAM_EVENTS_MAX 5000 /* A diagram shows at most this many events. */
 
 enum {
-    DIAGRAM_MESSAGE = 255,   /* The kind of a message. Other events have an enum trace_kind. */
-    DIAGRAM_TEXT_MAX = 160,  /* The size of a label. */
-    DIAGRAM_TIME_WIDTH = 14, /* The columns of text to the left of the first lane. */
+    DIAGRAM_MESSAGE = 255,  /* The kind of a message. Other events have an enum trace_kind. */
+    DIAGRAM_TEXT_MAX = 160, /* The size of a label. */
 };
 
 /* Plain data, so that it may lie in shared memory. `note` is borrowed. */
@@ -26,14 +25,13 @@ struct diagram_event {
     uint64_t time_us; /* MESSAGE: when it was sent */
     uint64_t end_us;  /* MESSAGE: arrival, 0: lost; DURABLE: when the write began, 0: not known */
     uint64_t epoch;
-    uint64_t index; /* MESSAGE: first entry, or the position it is about */
-    uint64_t last;  /* MESSAGE: last entry */
+    uint64_t index; /* For a MESSAGE, these two are its message_slots. */
+    uint64_t last;
     uint64_t commit;
     uint64_t ctx;
     const char *note;
-    uint32_t node; /* MESSAGE: sender; 0: the event concerns no single node */
-    uint32_t to;   /* MESSAGE: receiver; RECEIVE, whose message was not recorded: sender */
-    uint32_t entries;
+    uint32_t node;          /* MESSAGE: sender; 0: the event concerns no single node */
+    uint32_t to;            /* MESSAGE: receiver; RECEIVE, whose message was not recorded: sender */
     uint32_t configuration; /* of the node; not of a MESSAGE */
     uint8_t engine;
     uint8_t kind;
@@ -93,15 +91,16 @@ void diagram_epoch(const struct diagram_event *e, char text[32]);
 
 struct diagram_lane {
     uint32_t node;
-    const char *name; /* It follows the node's id in the heading, and may be NULL. */
+    const char *name; /* The legend shows it. It may be NULL. */
 };
 
 struct diagram_layout {
     const struct diagram_lane *lanes; /* Every node that has an event needs one. */
     uint32_t lanes_count;
-    uint32_t lanes_drawn; /* The lanes after this many appear only in the lines of their events. */
-    uint64_t origin_us;   /* The printed times count from here. */
-    int column;           /* The width of a lane. */
+    uint32_t lanes_drawn;  /* The lanes after this many appear only if they have events. */
+    uint64_t origin_us;    /* The printed times count from here. */
+    uint32_t width;        /* Lines wrap at this width, but never before column 80. */
+    uint64_t broadcast_us; /* A node needs at most this long to send a message to all others. */
     /* Describes an event, usually by diagram_words. */
     void (*label)(const void *ctx, const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX]);
     const void *ctx;
@@ -109,7 +108,7 @@ struct diagram_layout {
     uint64_t verdict_us; /* The time of that line; 0 puts it last. */
 };
 
-/* Appends a heading and the lines of the diagram to `out`, which has no limit. */
+/* Appends a legend, a heading and the lines of the diagram to `out`, which has no limit. */
 void diagram_print(const struct diagram_view *v, const struct diagram_layout *layout,
                    struct buf *out);
 

@@ -28,12 +28,31 @@ static void say(struct words *w, const char *format, ...)
     w->size = n < 0 || (size_t) n >= w->max - w->size ? w->max - 1 : w->size + (size_t) n;
 }
 
-static void say_range(struct words *w, uint64_t first, uint64_t last)
+/* An end that is 0 is open. */
+static void say_slots(struct words *w, uint64_t first, uint64_t last)
 {
-    if (last > first) {
-        say(w, " %" PRIu64 "..%" PRIu64, first, last);
-    } else if (first != 0) {
-        say(w, " %" PRIu64, first);
+    if (first == 0 && last == 0) {
+        return;
+    }
+    if (first == 0) {
+        say(w, " up to slot %" PRIu64, last);
+    } else if (last == 0) {
+        say(w, " from slot %" PRIu64, first);
+    } else if (last > first) {
+        say(w, " slots %" PRIu64 "..%" PRIu64, first, last);
+    } else {
+        say(w, " slot %" PRIu64, first);
+    }
+}
+
+/* Spells a term or a ballot as `synod log` does. */
+static void say_epoch(struct words *w, bool is_term, uint64_t epoch)
+{
+    const uint64_t local = epoch_local(epoch);
+    if (is_term) {
+        say(w, "t%" PRIu64, local);
+    } else {
+        say(w, "b%" PRIu64 ".%u", ballot_round(local), ballot_node(local));
     }
 }
 
@@ -53,16 +72,16 @@ void diagram_epoch(const struct diagram_event *e, char text[32])
 
 static void say_message(const struct diagram_event *e, struct words *w)
 {
-    say(w, "%s", message_name(e->message));
-    if (e->entries > 0) {
-        say_range(w, e->index, e->last);
-    } else if (e->last != 0) {
-        say(w, " %" PRIu64, e->last);
-    } else if (e->index != 0) {
-        say(w, " %" PRIu64, e->index);
+    const bool replicates = e->message == MSG_RAFT_APPEND || e->message == MSG_PAXOS_ACCEPT ||
+                            e->message == MSG_PAXOS_ACCEPTED;
+    say(w, "%s%s", replicates && e->last == 0 ? "empty " : "", message_name(e->message));
+    if (e->message < MSG_STOP_SIGN && epoch_local(e->epoch) != 0) {
+        say(w, " ");
+        say_epoch(w, e->message < MSG_PAXOS_PREPARE, e->epoch);
     }
-    if (e->reject) {
-        say(w, " refused");
+    say_slots(w, e->index, e->last);
+    if (e->note != NULL) {
+        say(w, " %s", e->note);
     }
 }
 
@@ -71,7 +90,7 @@ void diagram_words(const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX])
     struct words w = {text, 0, DIAGRAM_TEXT_MAX};
     char epoch[32];
     text[0] = '\0';
-    diagram_epoch(e, epoch);
+    say_epoch(&(struct words) {epoch, 0, sizeof epoch}, e->engine == ENGINE_RAFT, e->epoch);
     switch (e->kind) {
     case DIAGRAM_MESSAGE:
     case TRACE_RECEIVE:
@@ -96,16 +115,17 @@ void diagram_words(const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX])
         break;
     case TRACE_PROMISE:
         say(&w, "promises %s", epoch);
+        say_slots(&w, e->index, e->engine == ENGINE_MULTIPAXOS ? 0 : e->index);
         break;
     case TRACE_ACCEPT:
-        say(&w, "accepts %" PRIu64 " in %s", e->index, epoch);
+        say(&w, "accepts %s slot %" PRIu64, epoch, e->index);
         break;
     case TRACE_PROPOSE:
-        say(&w, "proposes %" PRIu64 " in %s", e->index, epoch);
+        say(&w, "proposes %s slot %" PRIu64, epoch, e->index);
         break;
     case TRACE_DURABLE:
         say(&w, "durable");
-        say_range(&w, e->index, e->last);
+        say_slots(&w, e->index, e->index == 0 ? 0 : e->last);
         break;
     case TRACE_REQUEST:
         say(&w, "call");
@@ -127,17 +147,17 @@ void diagram_words(const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX])
             e->note == NULL ? "" : e->note);
         break;
     case TRACE_END:
-        say(&w, "ends #%u at %" PRIu64, e->configuration, e->index);
+        say(&w, "ends #%u at slot %" PRIu64, e->configuration, e->index);
         break;
     case TRACE_BEGIN:
         say(&w, "begins #%u: %s", e->configuration, engine_name(engine_by_id(e->engine)));
         break;
     case TRACE_START:
-        say(&w, "starts at %" PRIu64, e->index);
+        say(&w, "starts at slot %" PRIu64, e->index);
         break;
     default:
         say(&w, "%s", trace_kind_name(e->kind));
-        say_range(&w, e->index, e->last);
+        say_slots(&w, e->index, e->last == 0 ? e->index : e->last);
         break;
     }
 }

@@ -41,7 +41,9 @@ static bool is_hidden(const struct trace_reader *r, const struct diagram_event *
     return !r->all && (!diagram_shows(e) || message_is_beat(e->message));
 }
 
-bool trace_is_probe(const struct diagram_event *e)
+/* Whether this is an append or accept without entries, which a node repeats until its peer replies.
+ * One that does not arrive counts as a heartbeat. One that does is drawn, to explain the reply. */
+static bool trace_is_probe(const struct diagram_event *e)
 {
     const bool replicates = e->message == MSG_RAFT_APPEND || e->message == MSG_PAXOS_ACCEPT;
     return replicates && e->last == 0 && e->kind != TRACE_DROP;
@@ -70,18 +72,6 @@ static void keep(struct traced_node *n, struct diagram_event e)
     }
 }
 
-/* The trace does not say whether a reply refuses, but a node that grants a vote reports that. */
-static bool has_voted(const struct traced_node *n, const Api__TraceEvent *reply)
-{
-    for (uint32_t i = n->count; i > 0 && n->count - i < LOOK_BACK; i--) {
-        const struct diagram_event *e = &n->events[i - 1];
-        if (e->kind == TRACE_VOTE) {
-            return e->epoch == reply->epoch && e->to == reply->to;
-        }
-    }
-    return false;
-}
-
 static struct diagram_event convert(const struct traced_node *n, const Api__TraceEvent *from)
 {
     struct diagram_event e = {
@@ -98,12 +88,7 @@ static struct diagram_event convert(const struct traced_node *n, const Api__Trac
         .kind = from->kind == TRACE_SEND ? DIAGRAM_MESSAGE : (uint8_t) from->kind,
         .message = (uint8_t) from->message,
     };
-    if (e.message == MSG_RAFT_APPEND && e.last > e.index) {
-        e.entries = (uint32_t) (e.last - e.index);
-        e.index++; /* The trace has the position before the first entry. */
-    } else if (e.kind == DIAGRAM_MESSAGE && e.message == MSG_RAFT_VOTE_REPLY) {
-        e.reject = !has_voted(n, from);
-    } else if (e.kind == TRACE_DURABLE && n->count < KEPT_MAX) {
+    if (e.kind == TRACE_DURABLE && n->count < KEPT_MAX) {
         diagram_find_write(n->events, n->count, &e);
     }
     return e;
@@ -147,6 +132,9 @@ static void begin_recording(struct traced_node *n, const Api__TraceResponse *res
 {
     if (n->down || n->recording != 0) {
         note_gap(n, "it was not recording all the time");
+    }
+    if (!response->has_slots) {
+        note_gap(n, "it runs an older release, which reports other slots and no refusals");
     }
     n->in_flight = 0;
     if (n->down) {

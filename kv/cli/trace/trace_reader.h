@@ -63,10 +63,6 @@ void trace_reader_poll(struct trace_reader *r);
  * waits until none has anything in flight or anything new to tell. */
 void trace_reader_finish(struct trace_reader *r, uint64_t wait_ms, bool until_quiet);
 
-/* Whether this is an append or accept without entries, which a node repeats until its peer replies.
- * One that does not arrive counts as a heartbeat. One that does is drawn, to explain the reply. */
-bool trace_is_probe(const struct diagram_event *e);
-
 /* Makes a diagram of at most the first `max` events. Call it once, after the last poll. The view
  * borrows the reader's events. */
 struct diagram_view trace_reader_view(struct trace_reader *r, uint32_t max);

@@ -62,16 +62,21 @@ struct context {
 };
 
 /* Adds the time, the node, the configuration and the engine to the event, and emits it. */
-static inline void context_trace(const struct context *ctx, struct trace_event event)
+static inline void context_emit(const struct context *ctx, struct trace_event *event)
 {
     const struct trace_sink *sink = &ctx->options.consensus.trace;
     if (sink->emit != NULL) {
-        event.time_us = ctx->now_us;
-        event.node = ctx->self;
-        event.configuration = ctx->configuration;
-        event.engine = engine_number(ctx->engine);
-        sink->emit(sink->ctx, &event);
+        event->time_us = ctx->now_us;
+        event->node = ctx->self;
+        event->configuration = ctx->configuration;
+        event->engine = engine_number(ctx->engine);
+        sink->emit(sink->ctx, event);
     }
+}
+
+static inline void context_trace(const struct context *ctx, struct trace_event event)
+{
+    context_emit(ctx, &event);
 }
 
 /* Reports that a rare branch was taken. */

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/replica/core/message_trace.h"
 #include "kv/replica/core/replica_messages.h"
 
 void mailbox_init(struct mailbox *mb, uint64_t written)
@@ -31,7 +32,7 @@ static void trace_message(const struct context *ctx, uint8_t kind, const struct 
         uint32_t count = m->entries_count;
         uint64_t chunk = m->type == MSG_REPLICA_CHUNK_ASK ? chunk_ask_of(m).written : 0;
         uint64_t last = count > 0 ? m->entries[count - 1].index : chunk;
-        context_trace(ctx, (struct trace_event) {.kind = kind,
+        struct message_trace traced = {.event = {.kind = kind,
                                                  .message = m->type,
                                                  .from = m->from,
                                                  .to = m->to,
@@ -39,7 +40,9 @@ static void trace_message(const struct context *ctx, uint8_t kind, const struct 
                                                  .index = m->pos.index,
                                                  .last = last,
                                                  .ctx = incarnation,
-                                                 .note = note});
+                                                 .note = note},
+                                       .message = m};
+        context_emit(ctx, &traced.event);
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "kv/replica/core/message_trace.h"
 #include "kv/server/trace_json.h"
 
 int trace_tap_open(struct trace_tap *t, struct server_context *context, struct error *error)
@@ -30,6 +31,13 @@ static void emit(void *tap, const struct trace_event *event)
     if (t->file != NULL) {
         const struct trace_sink file = trace_json_sink(t->file);
         file.emit(file.ctx, &stamped);
+    }
+    if (event->kind == TRACE_SEND || event->kind == TRACE_RECEIVE) {
+        const struct message *m = ((const struct message_trace *) event)->message;
+        const struct message_slots slots = message_slots(m);
+        stamped.index = slots.first;
+        stamped.last = slots.last;
+        stamped.note = message_remark(m);
     }
     if (t->recording.ring != NULL) {
         t->recording.ring[t->recording.count++ % API_RECORDING_SIZE] = stamped;
