@@ -1,4 +1,4 @@
-# The linters and the newer compilers, from conda-forge. Their versions are pinned so that a commit gets
+# The linters and a newer clang, from conda-forge. Their versions are pinned so that a commit gets
 # the same verdict on every machine. scripts/with-tools installs them.
 channels:
   - conda-forge
@@ -8,7 +8,8 @@ dependencies:
   - biome=2.4
   - clang=22
   - clang-tools=22
-  - gcc=16
+  - go-nocgo=1.26
   - mypy=2.3
   - ruff=0.16
   - shellcheck=0.11
+  - typescript=5.9

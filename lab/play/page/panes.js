@@ -5,6 +5,7 @@
 const PANES = {logs: 'Logs', story: 'Events', rule: 'Rule', help: 'Help'};
 
 class Panes {
+    /** @param {HTMLElement} parent */
     constructor(parent) {
         this.box = el(parent, 'div.segments.panes', {
             role: 'group',
@@ -16,6 +17,7 @@ class Panes {
         this.show('logs');
     }
 
+    /** @param {string} pane - a key of PANES */
     show(pane) {
         document.body.dataset.pane = pane;
         for (const button of this.box.children) {

@@ -13,9 +13,18 @@ const FAULT_BUTTONS = [
     ['Heal', 'HEAL', 'heal', 'End all faults'],
 ];
 
+/** @typedef {HTMLLabelElement & {control: HTMLInputElement, itemId: number}} TargetLabel */
+
 class Faults {
+    /**
+     * The type is spelled out, because to tsc, NodeList is the DOM's class of that name.
+     * @param {{cluster: Cluster, session: Session, agents: Cluster['answering']}} nodeList
+     */
     constructor(nodeList) {
-        Object.assign(this, {nodeList, cluster: nodeList.cluster, pending: null});
+        this.nodeList = nodeList;
+        this.cluster = nodeList.cluster;
+        /** @type {?{command: string, before: string, until: number}} */
+        this.pending = null;
         for (const [label, action, words, title] of FAULT_BUTTONS) {
             onPress(el($('breaker'), 'button', label, {title}), () => this.press(action, words));
         }
@@ -32,8 +41,13 @@ class Faults {
         return ((this.agent?.view ?? this.cluster.view).faults ?? []).join('; ');
     }
 
+    /**
+     * @param {string} action
+     * @param {string} words
+     */
     async press(action, words) {
-        const selected = [...$('targets').children].filter(label => label.control.checked);
+        const labels = /** @type {TargetLabel[]} */ ([...$('targets').children]);
+        const selected = labels.filter(label => label.control.checked);
         const members = action === 'HEAL' ? [] : selected.map(label => label.itemId);
         if (action !== 'HEAL' && members.length === 0) {
             return say($('broke'), 'Select one or more nodes first.');
@@ -60,9 +74,12 @@ class Faults {
             el(label, 'span');
             return label;
         };
-        const update = (label, m) => say(label.lastChild, this.cluster.nameOf(m.id));
-        const members = this.cluster.members.filter(m => !m.invited);
-        fill($('targets'), members, m => m.id, make, update);
+        /** @type {(label?: TargetLabel, id?: number) => void} */
+        const update = (label, id) => say(label.lastChild, this.cluster.nameOf(id));
+        /** @type {Member[]} */
+        const members = this.cluster.members;
+        const ids = members.filter(m => !m.invited).map(m => m.id);
+        fill($('targets'), ids, (/** @type {number} */ id) => id, make, update);
     }
 
     draw() {

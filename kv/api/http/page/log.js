@@ -6,28 +6,52 @@
 
 const LOG_ROWS = 8;
 
-/* Says what is special about a member that answers, by its own view of the cluster. */
+/**
+ * @typedef {{id: number, invited?: boolean, suffrage?: string}} Member
+ * @typedef {{slot: string, epoch?: string, value?: string, commands?: number, committed?: boolean,
+ *            promised?: string}} Slot
+ * @typedef {{name: string, remark?: string, why?: string, first?: number, last?: number,
+ *            slots?: Map<number, Slot>}} Column
+ * @typedef {[index: number, ...cells: string[][]]} Row
+ */
+
+/**
+ * Says what is special about a member that answers, by its own view of the cluster.
+ * @param {Cluster} cluster
+ * @param {number} id
+ */
 function remarkOf(cluster, id) {
+    /** @param {number} node */
     const hasQuorum = node => {
-        const voters = cluster.endpoint(node).view.known.members
-            .filter(m => !m.suffrage || m.suffrage === 'VOTER');
+        /** @type {Member[]} */
+        const members = cluster.endpoint(node).view.known.members;
+        const voters = members.filter(m => !m.suffrage || m.suffrage === 'VOTER');
         return 2 * voters.filter(m => hears(cluster, node, m.id)).length > voters.length;
     };
     if (!hasQuorum(id)) return cluster.answering.some(e => hasQuorum(e.id)) ? 'cut off' : 'no quorum';
     return cluster.endpoint(id).view.status.synod_role === 'leader' ? 'leader' : '';
 }
 
-/* Returns a member's column: {name, remark}, and {first, last, slots} if it shows its log. */
+/**
+ * Returns a member's column: {name, remark}, and {first, last, slots} if it shows its log.
+ * @param {Session & {cluster?: Cluster}} session
+ * @param {Member} member
+ * @param {number} from
+ * @param {number} to
+ * @returns {Promise<Column>}
+ */
 async function loadColumn(session, {id, invited}, from, to) {
     const cluster = session.cluster, at = cluster.endpoint(id), name = cluster.nameOf(id);
     if (!at) return {name, remark: invited ? 'invited' : 'unreachable'};
     if (!at.view.shows_log) return {name, remark: 'too old'};
     if (!session.nodes.includes(at)) return {name, remark: 'cannot log in'};
     const remark = remarkOf(cluster, id), slots = new Map();
+    const options = {at, ms: LOOK_MS};
+    /** @type {{next?: number | string, first?: string, last?: string, slots?: Slot[]}} */
     let answer = {next: from};
     try {
         for (let calls = 0; answer.next && calls < LOG_ROWS; calls++) {
-            answer = await session.call('live/log', {from: answer.next, to}, {at, ms: LOOK_MS});
+            answer = await session.call('live/log', {from: answer.next, to}, options);
             for (const slot of answer.slots ?? []) slots.set(num(slot.slot), slot);
         }
     } catch (error) {
@@ -37,8 +61,14 @@ async function loadColumn(session, {id, invited}, from, to) {
     return {name, remark, slots, first: num(answer.first), last: num(answer.last)};
 }
 
-/* Returns the class of a cell, and its three texts. Only the middle one may be cut. */
+/**
+ * Returns the class of a cell, and its three texts. Only the middle one may be cut.
+ * @param {Column} column
+ * @param {number} index
+ * @param {boolean} isTop
+ */
 function cellOf({slots, first, last}, index, isTop) {
+    /** @param {string} text */
     const absent = text => ['absent', '', text, ''];
     if (!slots) return absent('');
     if (index < first) return absent('trimmed');
@@ -51,9 +81,14 @@ function cellOf({slots, first, last}, index, isTop) {
 }
 
 class LogGrid {
+    /** @param {Session & {cluster?: Cluster}} session */
     constructor(session) {
+        this.session = session;
+        this.cluster = session.cluster;
+        this.table = /** @type {HTMLTableElement} */ ($('grid'));
+        this.loading = false;
         /* `end` is the last slot of any log. Unlike a node's status, it counts promises. */
-        Object.assign(this, {session, cluster: session.cluster, loading: false, end: 0});
+        this.end = 0;
     }
 
     /* After each round, and after a login or its end. Nothing stays for the next user. */
@@ -65,23 +100,32 @@ class LogGrid {
                             ...cluster.answering.map(e => num(e.view.status.synod_last_index)));
         const from = Math.max(1, to - LOG_ROWS + 1);
         this.loading = true;
-        const columns = await Promise.all(cluster.members.map(m => loadColumn(session, m, from, to)))
+        /** @type {Member[]} */
+        const members = cluster.members;
+        const columns = await Promise.all(members.map(m => loadColumn(session, m, from, to)))
             .finally(() => this.loading = false);
         this.end = Math.max(0, ...columns.map(c => c.last ?? 0));
         if (session.root) this.draw(columns, from, to);
     }
 
+    /** @param {string} note */
     clear(note) {
-        $('grid').tHead.rows[0].replaceChildren();
-        $('grid').tBodies[0].replaceChildren();
+        this.table.tHead.rows[0].replaceChildren();
+        this.table.tBodies[0].replaceChildren();
         say($('notation'), note);
     }
 
+    /**
+     * @param {Column[]} columns
+     * @param {number} from
+     * @param {number} to
+     */
     draw(columns, from, to) {
-        const table = $('grid'), slotWidth = Math.max(4, `${to}`.length) + 2, rows = [];
-        const heads = [{name: 'slot'}, ...columns].map((c, i) => ({...c, id: JSON.stringify(
-            [i, c.name, c.remark, c.why])}));
-        fill(table.tHead.rows[0], heads, head => head.id, ({name, remark, why}) => {
+        const table = this.table, slotWidth = Math.max(4, `${to}`.length) + 2, rows = [];
+        const heads = [{name: 'slot'}, ...columns]
+            .map(({name, remark, why}, position) => ({position, name, remark, why}));
+        fill(table.tHead.rows[0], heads, JSON.stringify, (/** @type {Column} */ head) => {
+            const {name, remark, why} = head;
             const th = el(null, 'th', name, {scope: 'col', title: why ?? remark ?? ''});
             if (remark) el(th, 'span', ` ${remark}`);
             return th;
@@ -91,7 +135,7 @@ class LogGrid {
         for (let index = from; index <= to; index++) {
             rows.push([index, ...columns.map(c => cellOf(c, index, index === from))]);
         }
-        fill(table.tBodies[0], rows, JSON.stringify, row => this.makeRow(row));
+        fill(table.tBodies[0], rows, JSON.stringify, (/** @type {Row} */ row) => this.makeRow(row));
         const epochs = this.cluster.view.known.engine === 'raft' ? 't2 is term 2'
                                                                  : 'b5.3 is round 5 of node 3';
         const placeholder = rows.flat(2).includes('placeholder') ?
@@ -101,9 +145,10 @@ class LogGrid {
             `committed. ${epochs}, and +4 counts further commands.${placeholder}`);
     }
 
+    /** @param {Row} row */
     makeRow([index, ...cells]) {
         const tr = el(null, 'tr');
-        el(tr, 'th', index, {scope: 'row'});
+        el(tr, 'th', `${index}`, {scope: 'row'});
         cells.forEach((cell, i) => {
             if (JSON.stringify(cell) === JSON.stringify(cells[i - 1])) {
                 tr.lastChild.colSpan++;
