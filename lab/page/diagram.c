@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/replica/core/message_trace.h"
+#include "kv/replica/message_trace.h"
 #include "lab/support/own_engine.h"
 
 /* ---- Recording ---- */

@@ -6,8 +6,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/replica/core/message_trace.h"
 #include "kv/replica/core/replica_messages.h"
+#include "kv/replica/message_trace.h"
 
 void mailbox_init(struct mailbox *mb, uint64_t written)
 {

@@ -7,7 +7,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
-#include "kv/replica/core/message_trace.h"
+#include "kv/replica/message_trace.h"
 #include "kv/server/trace_json.h"
 
 int trace_tap_open(struct trace_tap *t, struct server_context *context, struct error *error)

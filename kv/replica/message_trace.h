@@ -3,8 +3,8 @@
  *
  * The fields of a trace event are stable, and lack the slots of some messages and all refusals.
  */
-#ifndef SYNOD_KV_REPLICA_CORE_MESSAGE_TRACE_H
-#define SYNOD_KV_REPLICA_CORE_MESSAGE_TRACE_H
+#ifndef SYNOD_KV_REPLICA_MESSAGE_TRACE_H
+#define SYNOD_KV_REPLICA_MESSAGE_TRACE_H
 
 #include "consensus/message.h"
 #include "consensus/trace.h"

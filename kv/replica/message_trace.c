@@ -1,5 +1,5 @@
 /* message_trace.c - see message_trace.h. */
-#include "kv/replica/core/message_trace.h"
+#include "kv/replica/message_trace.h"
 
 #include "consensus/consensus.h"
 
