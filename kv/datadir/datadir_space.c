@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "kv/datadir/datadir.h"
 #include "kv/datadir/node_evidence.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_kind.h"
 #include "net/address.h"
@@ -37,7 +38,7 @@ static uint64_t free_near(const char *dir)
 /* What the node already occupies counts as capacity, so that a restart arrives at the same plan. */
 static void measure_disks(const char *dir, struct space_request *request)
 {
-    static const char *const databases[] = {"state", "state/series", "state2", "state2/series"};
+    static const char *const databases[] = {STATE_DATABASES};
     const struct node_path log_path = node_dir_path(dir, "log");
     const uint64_t log_size = store_dir_size_at(log_path.text);
     uint64_t size = log_size;

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "kv/datadir/node_data.h"
+#include "kv/datadir/state_folder.h"
 
 const char *layout_find(struct arena *arena, const char *dir)
 {
@@ -18,8 +19,8 @@ const char *layout_find(struct arena *arena, const char *dir)
 
 const char *layout_find_as_etcd(struct arena *arena, const char *dir)
 {
-    static const char *const names[] = {"key",    "members", "log",      "state",
-                                        "state2", "joining", "restoring"};
+    static const char *const names[] = {"key",         "members", "log",
+                                        STATE_FOLDERS, "joining", "restoring"};
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         if (node_dir_has(dir, names[i])) {
             return layout_find(arena, dir);

@@ -20,6 +20,7 @@
 #include "consensus/consensus.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/datadir/node_move.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_fetch.h"
@@ -96,7 +97,6 @@ static bool on_files(const struct store_ops *store, const void *device)
 static int open_state(const struct node_data_options *o, bool create, struct node_data *data,
                       struct error *error)
 {
-    bool second = data->log != NULL && logstore_snapshots(data->log) % 2 == 1;
     struct store_options options = {
         .write_buffer_size = o->state_write_buffer,
         .cache_size = o->state_cache,
@@ -110,8 +110,8 @@ static int open_state(const struct node_data_options *o, bool create, struct nod
     data->state_store = o->state_store;
     data->state_options = options;
     data->machine_options = *o->machine;
-    data->state_path = xstrdup(node_dir_path(o->dir, second ? "state2" : "state").text);
-    data->spare_path = xstrdup(node_dir_path(o->dir, second ? "state" : "state2").text);
+    data->state_path = xstrdup(node_dir_path(o->dir, state_folder_current(data->log)).text);
+    data->spare_path = xstrdup(node_dir_path(o->dir, state_folder_staging(data->log)).text);
     options.create = create;
     options.read_only = o->read_only || (!create && on_files(o->state_store, o->device));
     data->state_on_hold = options.read_only && !o->read_only;
@@ -413,7 +413,7 @@ static bool has_store(const struct node_data_options *o, const char *name)
 /* Whether there are files that a node makes only after its log. */
 static bool had_log(const struct node_data_options *o)
 {
-    return has(o, "key") || has(o, "state2") ||
+    return has(o, "key") || has(o, STATE_SECOND) ||
            (has(o, "log") && (has(o, "written") || has(o, "members")));
 }
 
@@ -421,7 +421,7 @@ static bool had_log(const struct node_data_options *o)
  */
 static int refuse_to_create(const struct node_data_options *o, struct error *error)
 {
-    if (has_store(o, "state")) {
+    if (has_store(o, STATE_FIRST)) {
         return log_lost(o, error);
     }
     return FAIL_ADVISE(error, ERR_NOT_FOUND, CAUSE("data directory %s has no data", o->dir),
@@ -435,7 +435,7 @@ static int refuse_to_create(const struct node_data_options *o, struct error *err
 static int create(const struct node_data_options *o, struct logstore_options log,
                   struct node_data *data, struct error *error)
 {
-    bool half_made = has_store(o, "state");
+    bool half_made = has_store(o, STATE_FIRST);
     int err = o->device == NULL ? node_data_make_dirs(o->dir, error) : OK;
     if (err != OK) {
         error_advise(error, "give a directory this user can write to (--data-dir)");
@@ -582,6 +582,11 @@ bool node_data_is_foreign(const char *path, const struct node_key *key)
     return foreign;
 }
 
+bool node_data_has_owner(const char *path)
+{
+    return node_dir_has(path, "owner") || node_dir_has(path, "series/owner");
+}
+
 int node_data_own(const struct node_data *data, const char *path, struct error *error)
 {
     uint8_t bytes[OWNER_SIZE];
@@ -659,7 +664,7 @@ static int judge_state(const struct node_data_options *o, struct node_data *data
                            ADVICE("the state cannot be rebuilt, because the log is trimmed and "
                                   "the cluster has no other member; restore %s from a copy that "
                                   "reaches entry %" PRIu64 ", or a backup with 'synod snapshot "
-                                  "restore'",
+                                  "restore'; without either, " REMEDY_STATE,
                                   data->state_path, log->trimmed.index));
     }
     return o->set_aside != NULL ? OK : FAIL(error, ERR_STATE_DAMAGED, "%s", data->damage);

@@ -14,8 +14,7 @@
  * Two small files show what is out of place, and may be missing: `written` is the log's witness
  * (logstore_witness), and `owner` in each database of the state has the node's public key.
  *
- * A snapshot fills a spare state store, and then takes the place of the old one. So `state` and
- * `state2` take turns: `state2` counts while logstore_snapshots is odd.
+ * The state changes its folder with each snapshot, as state_folder.h describes.
  *
  * A start judges the directory before it changes a data file, because the recovery of a damaged
  * database would delete whatever its lost rows had named.
@@ -157,6 +156,9 @@ MUST_USE int node_data_reload(const struct node_data *data, uint64_t applied,
 
 /* Marks the state at this path as this node's, if it is on files. Errors: ERR_NO_SPACE, ERR_IO. */
 MUST_USE int node_data_own(const struct node_data *data, const char *path, struct error *error);
+
+/* Whether any node has marked the state at this path. A snapshot is marked once it is complete. */
+bool node_data_has_owner(const char *path);
 
 /* Whether the state at this path is marked as that of a node with another key. */
 bool node_data_is_foreign(const char *path, const struct node_key *key);

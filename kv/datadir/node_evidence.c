@@ -15,13 +15,14 @@
 #include "base/mem.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/disk/store_dir.h"
 
 #define MARKER "expendable"
 
 enum { MARKER_SIZE = NODE_KEY_SIZE + 8 };
 
-static const char *const states[] = {"state", "state2"};
+static const char *const states[] = {STATE_FOLDERS};
 
 /* Writes in place, and leaves no temporary file. A torn marker matches no owner, which is safe. */
 static bool marker_write(const char *evidence, struct bytes content)

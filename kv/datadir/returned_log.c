@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "kv/datadir/datadir.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/state/rows.h"
 #include "net/tls/tls.h"
 
@@ -22,8 +23,7 @@
  * file that is missing altogether is left to the stores, which know whether they need it. */
 static bool is_replaced(const char *dir, const char *name, const struct stat *held)
 {
-    static const char *const folders[] = {".",      "log",           "state", "state/series",
-                                          "state2", "state2/series", "heads"};
+    static const char *const folders[] = {".", "log", STATE_DATABASES, "heads"};
     bool found = false;
     for (size_t i = 0; i < ARRAY_SIZE(folders); i++) {
         struct stat named;
@@ -129,8 +129,7 @@ static int read_applied(const struct node_data *data, const char *path, uint64_t
 static int check_state(const struct returned_log *r, const struct logstore *log, uint64_t trimmed,
                        struct error *error)
 {
-    const struct node_path path =
-        node_dir_path(r->dir, logstore_snapshots(log) % 2 == 1 ? "state2" : "state");
+    const struct node_path path = node_dir_path(r->dir, state_folder_current(log));
     uint64_t applied = 0;
     int err = read_applied(r->data, path.text, &applied, error);
     if (err == OK && applied < trimmed) {

@@ -126,6 +126,24 @@ static bool can_replay(const struct survivor *s)
     return index <= s->applied;
 }
 
+/* Whether a survivor that can start is able to apply all entries that the others have trimmed.
+ * Otherwise even a quorum would wait for a state forever. */
+static bool a_state_survives(const struct merge *m)
+{
+    uint64_t trimmed = 0;
+    uint64_t reach = 0;
+    for (const struct survivor *s = m->survivors; s < m->survivors + m->count; s++) {
+        if (s->damaged || s->log.condemned) {
+            continue;
+        }
+        trimmed = u64_max(trimmed, s->log.trimmed.index);
+        if (s->applied >= s->log.trimmed.index) {
+            reach = u64_max(reach, s->log.last);
+        }
+    }
+    return reach >= trimmed;
+}
+
 static int judge(const struct merge *m)
 {
     const struct survivor *heir = &m->survivors[0];
@@ -150,7 +168,7 @@ static int judge(const struct merge *m)
         r->id += hash64_mix(hash, i == 0); /* the others may come in any order */
     }
     configuration_voters(&r->last, &voters);
-    if (verified > voters.count / 2) {
+    if (verified > voters.count / 2 && a_state_survives(m)) {
         return ERR_ROOM;
     }
     configuration_known(heir, &known);

@@ -66,10 +66,10 @@ struct repair {
  * Fills the repair, which the caller releases, after an error too. `count` is 1 to NODES_MAX.
  * Errors: ERR_EMPTY (the culprit's cluster has not begun), ERR_EXISTS (it is given twice),
  * ERR_MISMATCH (it is of another cluster or history than the rest), ERR_ROOM (the survivors are a
- * quorum), ERR_MEMBER_BEHIND (the heir lacks its state, or has not caught up with its own joining),
- * ERR_COMPACTED (all have trimmed entries that the heir lacks; the culprit lacks none), ERR_LIMIT
- * (the numbers of configurations are used up), ERR_CORRUPT (the heir's damaged log lacks an entry
- * between its state and its newest stop-sign).
+ * quorum with a state), ERR_MEMBER_BEHIND (the heir lacks its state, or has not caught up with its
+ * own joining), ERR_COMPACTED (all have trimmed entries that the heir lacks; the culprit lacks
+ * none), ERR_LIMIT (the numbers of configurations are used up), ERR_CORRUPT (the heir's damaged log
+ * lacks an entry between its state and its newest stop-sign).
  */
 MUST_USE int repair_plan(const struct survivor *survivors, uint32_t count,
                          const struct repair_options *options, struct repair *ret_repair);

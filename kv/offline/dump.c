@@ -12,6 +12,7 @@
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/datadir/node_dir.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/disk/log/logrow.h"
 #include "kv/disk/store_kind.h"
 #include "kv/disk/values/store_values.h"
@@ -98,7 +99,7 @@ static int view_open(struct dump *d, struct rows_view *v, const char *path, uint
     struct store_options options = {
         .series = series,
         .read_only = true,
-        .salvage = {dump_damage, d},
+        .salvage = {.damage = dump_damage, .ctx = d},
     };
     const size_t damages = map_size(&d->damages);
     *v = (struct rows_view){.path = path};
@@ -325,13 +326,13 @@ static int dump_tag(struct dump *d, const struct rows_view *v, enum logrow_tag t
 }
 
 /* Opens the log as a start does. */
-static int count_snapshots(struct dump *d, uint64_t *ret_count)
+static int find_state(struct dump *d, const char **ret_name)
 {
     const struct logstore_options options = {.condemned = true, .read_only = true};
     struct logstore *log = NULL;
     int err =
         logstore_open_existing(node_dir_path(d->o->dir, "log").text, &options, &log, d->error);
-    *ret_count = err == OK ? logstore_snapshots(log) : 0;
+    *ret_name = state_folder_current(log);
     logstore_close(log);
     return err;
 }
@@ -346,7 +347,7 @@ static int dump_log(struct dump *d)
         err = dump_tag(d, &v, (enum logrow_tag) * tag, &number);
     }
     if (err == ERR_VERSION && d->error->code == OK) {
-        ERR_IGNORE(count_snapshots(d, &number)); /* for its words */
+        ERR_IGNORE(find_state(d, &(const char *) {NULL})); /* for its words */
     }
     return view_close(d, &v, err);
 }
@@ -398,14 +399,13 @@ static int dump_one_state(struct dump *d, const char *name)
 /* Only the log knows which of two states counts. If it is damaged, both are shown. */
 static int dump_state(struct dump *d)
 {
-    uint64_t snapshots = node_dir_has(d->o->dir, "state2");
-    int err =
-        snapshots == 1 && node_dir_has(d->o->dir, "state") ? count_snapshots(d, &snapshots) : OK;
+    const char *name = state_folder_find(d->o->dir, NULL);
+    int err = name == NULL ? find_state(d, &name) : OK;
     if (err == ERR_CORRUPT || err == ERR_NOT_FOUND) {
         ERR_IGNORE(dump_go_on(d, ERR_CORRUPT));
-        err = dump_one_state(d, "state2");
+        err = dump_one_state(d, STATE_SECOND);
     }
-    return err != OK ? err : dump_one_state(d, snapshots % 2 == 1 ? "state2" : "state");
+    return err != OK ? err : dump_one_state(d, name);
 }
 
 int dump_run(const struct dump_options *options, struct error *error)

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "kv/datadir/node_dir.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/offline/dump.h"
 
@@ -309,7 +310,10 @@ static void manifest_damage(void *ctx, const char *cause)
 static int dump_files(struct database *db)
 {
     struct dump *d = db->d;
-    const struct leveldb_visitor visitor = {visit_edit, visit_batch, db, {manifest_damage, db}};
+    const struct leveldb_visitor visitor = {visit_edit,
+                                            visit_batch,
+                                            db,
+                                            {.damage = manifest_damage, .ctx = db}};
     int err = leveldb_version_read(db->path, &visitor, &db->version, d->error);
     if (err != OK && db->version.size == 0) {
         return dump_go_on(d, err);
@@ -329,8 +333,7 @@ static int dump_files(struct database *db)
 
 int dump_leveldb(struct dump *d)
 {
-    static const char *const names[] = {".",      "series",       "log", "state", "state/series",
-                                        "state2", "state2/series"};
+    static const char *const names[] = {".", "series", "log", STATE_DATABASES};
     int err = OK;
     bool found = false;
     for (size_t i = 0; err == OK && !d->ended && i < ARRAY_SIZE(names); i++) {

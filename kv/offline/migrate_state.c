@@ -25,8 +25,7 @@ struct migrate_state {
     uint64_t applied; /* the index of the last entry */
     uint32_t sessions_max;
     struct error *error;
-    FILE *out;
-    uint64_t rows_size;
+    struct snapshot_file out;
 };
 
 /* ---- The file ---- */
@@ -47,15 +46,6 @@ static int replay_result(const struct migrate_state *m, int err)
     return FAIL(m->error, ERR_IO, "cannot write the backup: %s", why.cause);
 }
 
-static bool write_field(struct migrate_state *m, struct bytes field)
-{
-    uint8_t size[ENC_VARINT_MAX];
-    const size_t used = enc_put_varint(size, field.size);
-    m->rows_size += used + field.size;
-    return fwrite(size, 1, used, m->out) == used &&
-           fwrite(field.data, 1, field.size, m->out) == field.size;
-}
-
 static int write_row(void *ctx, struct bytes key, struct bytes value)
 {
     struct migrate_state *m = ctx;
@@ -70,7 +60,7 @@ static int write_row(void *ctx, struct bytes key, struct bytes value)
     } else if (key.data[0] != ROW_RECORD) {
         return OK;
     }
-    return write_field(m, key) && write_field(m, value) ? OK : cannot_write(m);
+    return snapshot_file_put_row(&m->out, key, value) ? OK : cannot_write(m);
 }
 
 /* ---- The old state ---- */
@@ -142,7 +132,7 @@ int migrate_state_new(const struct migrate_node *node, const struct migrate_opti
                                  .applied = node->meta.applied,
                                  .sessions_max = given != 0 ? given : SESSIONS_DEFAULT,
                                  .error = error,
-                                 .out = out};
+                                 .out.stream = out};
     int err = load_old(m, given != 0 ? given : guess_sessions_max(node), options->temporary_dir);
     if (err != OK) {
         migrate_state_free(m);
@@ -185,18 +175,16 @@ int migrate_state_finish(struct migrate_state *m)
     const struct row_meta *meta = &m->replay.meta;
     int err = replay_result(m, replay_end(&m->replay, m->error));
     if (err == OK && m->applied > 0) {
-        err = fseeko(m->out, SNAPSHOT_FILE_BLOCK, SEEK_SET) == 0
-                  ? replay_rows(&m->replay, write_row, m, m->error)
-                  : cannot_write(m);
+        err = replay_rows(&m->replay, write_row, m, m->error);
         error_drop_advice(m->error);
     }
-    const struct snapshot_file head = {.stream = m->out,
+    const struct snapshot_file head = {.stream = m->out.stream,
                                        .cluster = m->node->cluster,
                                        .index = m->applied,
                                        .revision = (uint64_t) meta->revision,
                                        .state_hash = meta->hash,
                                        .sessions_max = m->sessions_max,
-                                       .rows_size = m->rows_size};
+                                       .rows_size = m->out.rows_size};
     if (err == OK && !snapshot_file_seal(&head, m->node->id, meta->compact_revision)) {
         return cannot_write(m);
     }

@@ -66,7 +66,7 @@ static void explain(struct datadir *d, int cause, bool starts, struct error *err
     SAY("%s is damaged.\n%s\n", dir, error_line(error).text);
     if (starts && d->found.members.members.count == 1) {
         SAY("The node may still start, and no other node has its data. So start it, and save the "
-            "keys with 'synod snapshot save FILE'.\n");
+            "keys with 'synod snapshot save FILE'. If that fails, " REMEDY_DUMP ".\n");
         return;
     }
     SAY("%s", starts ? "Startup may miss this damage; the scrubber will then find it.\n" : "");

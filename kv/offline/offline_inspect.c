@@ -7,6 +7,8 @@
 
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "kv/datadir/state_folder.h"
+#include "kv/disk/remedy.h"
 #include "kv/disk/store_kind.h"
 #include "kv/offline/offline.h"
 #include "kv/state/alarm.h"
@@ -25,8 +27,8 @@ static const struct {
     const char *purpose;
 } files[] = {
     {"log", "the entries, and what the node has voted for and promised; synced before it responds"},
-    {"state", "the keys with their history, leases and users; derived from the log"},
-    {"state2", "the same data; alternates with 'state' when a snapshot arrives from a peer"},
+    {STATE_FIRST, "the keys with their history, leases and users; derived from the log"},
+    {STATE_SECOND, "the same data; alternates with 'state' when a snapshot arrives from a peer"},
     {"heads", "the keys of a large state without their values, for a fast start; only a cache"},
     {"key", "the secret key that identifies this node to the others"},
     {"members", "who this node is and where its cluster is, in case the log cannot be read"},
@@ -43,9 +45,10 @@ static const struct {
 
 bool offline_is_node_file(const char *name)
 {
-    static const char *const unlisted[] = {"removed",    "rebuild",    "restoring",
-                                           "needs-init", "file.tmp",   "log.tmp",
-                                           "state.tmp",  "state2.tmp", "heads.tmp"};
+    static const char *const unlisted[] = {
+        "removed",  "rebuild", "restoring",          "needs-init",
+        "file.tmp", "log.tmp", (STATE_FIRST ".tmp"), (STATE_SECOND ".tmp"),
+        "heads.tmp"};
     bool found = false;
     for (size_t i = 0; i < ARRAY_SIZE(unlisted); i++) {
         found = found || strcmp(name, unlisted[i]) == 0;
@@ -293,7 +296,8 @@ int offline_describe(const struct datadir *dir, bool all, struct buf *report)
     SAY("%sThe state is at entry %" PRIu64 " and revision %" PRId64 ", with %" PRIu64 " key%s.\n",
         all ? "\n" : "", applied, state_revision(d->machine), PLURAL(state_keys(d->machine)));
     if (applied < log->trimmed.index) {
-        SAY("The node must fetch the state from a peer before it can serve.\n");
+        SAY("The node must fetch the state from a peer before it can serve; " REMEDY_NO_STATE
+            ".\n");
     }
     if (all && err == OK) {
         err = say_state(d, report);

@@ -26,6 +26,7 @@ enum {
     ROW_SIZE_MAX = 1 << 30, /* of a request, too */
 };
 
+#define MAY_LACK_WRITES "may lack writes: 1\n"
 #define OTHER_COPY "use another copy, or an older backup"
 
 static int unreadable(const struct snapshot_file *f, struct error *error)
@@ -262,6 +263,7 @@ static int parse_head(struct snapshot_file *f, const char *head, struct error *e
                                  f->name, f->format, SNAPSHOT_FILE_FORMAT),
                            ADVICE("use the version that saved it, or a newer one"));
     }
+    f->may_lack_writes = strstr(head, "\n" MAY_LACK_WRITES) != NULL;
     (void) number_of(head, "\ncluster format: ", 10, &f->cluster_format); /* 0: the first */
     if (f->cluster_format > FORMAT_NEWEST) {
         return FAIL_ADVISE(error, ERR_VERSION,
@@ -432,6 +434,23 @@ void snapshot_file_release(struct snapshot_file *f)
     f->etcd = NULL;
 }
 
+static bool put_field(struct snapshot_file *f, struct bytes field)
+{
+    uint8_t size[ENC_VARINT_MAX];
+    const size_t used = enc_put_varint(size, field.size);
+    f->rows_size += used + field.size;
+    return fwrite(size, 1, used, f->stream) == used &&
+           fwrite(field.data, 1, field.size, f->stream) == field.size;
+}
+
+bool snapshot_file_put_row(struct snapshot_file *f, struct bytes key, struct bytes value)
+{
+    if (f->rows_size == 0 && fseeko(f->stream, BLOCK, SEEK_SET) != 0) {
+        return false;
+    }
+    return put_field(f, key) && put_field(f, value);
+}
+
 bool snapshot_file_seal(const struct snapshot_file *f, uint32_t member, int64_t compact_revision)
 {
     static const uint8_t zeros[BLOCK];
@@ -441,7 +460,10 @@ bool snapshot_file_seal(const struct snapshot_file *f, uint32_t member, int64_t 
                         member, f->index, (int64_t) f->revision, compact_revision, f->state_hash,
                         (uint32_t) f->sessions_max, f->rows_size,
                         (unsigned) u64_max(f->cluster_format, FORMAT_FIRST));
-    ASSERT(size < BLOCK);
+    ASSERT((size_t) size + sizeof MAY_LACK_WRITES < BLOCK);
+    if (f->may_lack_writes) { /* This goes before the empty line that ends the head. */
+        memcpy(head + size - 1, MAY_LACK_WRITES "\n", sizeof MAY_LACK_WRITES + 1);
+    }
     bool good = fseeko(f->stream, 0, SEEK_SET) == 0 && fwrite(head, BLOCK, 1, f->stream) == 1 &&
                 fseeko(f->stream, (off_t) f->rows_size, SEEK_CUR) == 0 &&
                 fwrite(zeros, 1, padding(f), f->stream) == padding(f) &&

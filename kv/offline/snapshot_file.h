@@ -53,6 +53,7 @@ struct snapshot_file {
     uint64_t state_hash;
     uint64_t sessions_max;
     uint64_t rows_size;
+    bool may_lack_writes; /* It was made from a state alone, so clients may know later revisions. */
 };
 
 /*
@@ -94,6 +95,10 @@ void snapshot_file_release(struct snapshot_file *file);
  */
 MUST_USE int snapshot_file_rows(const struct snapshot_file *file, snapshot_row_fn *fn, void *ctx,
                                 struct error *error);
+
+/* Appends a row to the stream, and counts it in file->rows_size. If it fails, errno says why. */
+MUST_USE bool snapshot_file_put_row(struct snapshot_file *file, struct bytes key,
+                                    struct bytes value);
 
 /* Completes a stream that has file->rows_size bytes of rows after the room for its head: writes the
  * head, the padding and the checksum, and flushes. If it returns false, errno says why. */

@@ -3,18 +3,23 @@
  */
 #include "kv/offline/survivor_files.h"
 
+#include <dirent.h>
+#include <inttypes.h>
+#include <string.h>
+
 #include "base/mem.h"
 #include "kv/datadir/datadir.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/disk/store_kind.h"
 #include "kv/state/rows.h"
 
-static const char *const states[] = {"state", "state2"};
-
 /* Returns the index up to which this state has applied the log, or 0 if it cannot be read. */
-static uint64_t applied_by(const char *path)
+static uint64_t applied_by(const char *path, bool lost_end)
 {
     static const uint8_t key[] = {ROW_META};
-    const struct store_options options = {.series = ROW_RECORD, .read_only = true};
+    const struct store_options options = {.series = ROW_RECORD,
+                                          .read_only = true,
+                                          .salvage.lost_end = lost_end};
     struct store *state = NULL;
     struct row_meta meta;
     struct buf row;
@@ -36,18 +41,35 @@ static bool is_foreign(const char *path, struct logstore *log)
 
 struct survivor_state survivor_state_find(const char *dir, struct logstore *log)
 {
-    const char *named = states[logstore_snapshots(log) % 2];
-    const char *other = states[(logstore_snapshots(log) + 1) % 2];
-    struct survivor_state s = {.switched = !node_dir_has(dir, named) && node_dir_has(dir, other)};
-    s.path = node_dir_path(dir, s.switched ? other : named);
-    s.applied = is_foreign(s.path.text, log) ? 0 : applied_by(s.path.text);
+    const char *name = state_folder_find(dir, log);
+    struct survivor_state s = {.switched = strcmp(name, state_folder_current(log)) != 0,
+                               .path = node_dir_path(dir, name)};
+    s.applied = is_foreign(s.path.text, log) ? 0 : applied_by(s.path.text, false);
     return s;
 }
 
-uint64_t survivor_state_reach(const char *dir)
+static void tell_state(const char *dir, struct error *error)
 {
-    return u64_max(applied_by(node_dir_path(dir, states[0]).text),
-                   applied_by(node_dir_path(dir, states[1]).text));
+    const uint64_t applied = u64_max(applied_by(node_dir_path(dir, STATE_FIRST).text, true),
+                                     applied_by(node_dir_path(dir, STATE_SECOND).text, true));
+    if (applied > 0) {
+        error_advise(error, "the state in %s reaches index %" PRIu64, dir, applied);
+    }
+}
+
+void survivor_tell_states(const char *dir, struct error *error)
+{
+    tell_state(dir, error);
+    DIR *list = opendir(dir);
+    if (list == NULL) {
+        return;
+    }
+    for (const struct dirent *e = readdir(list); e != NULL; e = readdir(list)) {
+        if (bytes_has_prefix(bytes_str(e->d_name), bytes_str("damaged-"))) {
+            tell_state(node_dir_path(dir, e->d_name).text, error);
+        }
+    }
+    (void) closedir(list); /* Nothing was written. */
 }
 
 /* In a log that has lost writes, an entry after the commit index may be one that they replaced. */

@@ -21,9 +21,8 @@ struct survivor_state {
 /* Finds the state that belongs to `log`, which is the directory's log or what is left of it. */
 struct survivor_state survivor_state_find(const char *dir, struct logstore *log);
 
-/* Returns the highest index that any state in the directory has applied, or 0 if none can be read.
- * It needs no log. */
-uint64_t survivor_state_reach(const char *dir);
+/* Adds to the advice how far the states in `dir` and in its damaged-DATE folders reach. */
+void survivor_tell_states(const char *dir, struct error *error);
 
 /* Whether a repair must salvage the log, because a start or the scrubber would find damage in it,
  * or because it may lack entries that the node's own state has applied. */

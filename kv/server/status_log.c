@@ -10,6 +10,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "consensus/member_urls.h"
+#include "kv/disk/remedy.h"
 #include "kv/state/auth/auth.h"
 #include "proto/refusal.h"
 
@@ -489,7 +490,8 @@ void status_log_start(struct status_log *l)
                   first, u64_max(status.first_revision, 1));
     }
     if (status.stateless) {
-        DIAG_WARN("this node has no state: calls wait for a peer that has applied entry %" PRIu64,
+        DIAG_WARN("this node has no state: calls wait for a peer that has applied entry %" PRIu64
+                  "; " REMEDY_NO_STATE,
                   status.log_first - 1);
     }
 }

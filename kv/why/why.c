@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "consensus/consensus.h"
+#include "kv/disk/remedy.h"
 #include "kv/why/why_certificates.h"
 #include "kv/why/why_load.h"
 #include "kv/why/why_loopback.h"
@@ -318,6 +319,8 @@ static void explain_health(struct findings *list, const char *who, const struct 
                          "others are sound: let it heal, or run 'synod member replace %s'; if "
                          "they are not, take a backup, and do not restart it",
                          error, self == NULL ? "NAME" : why_name(self, list->arena));
+        } else if (refusal_begins(error, "state lost")) {
+            findings_add(list, FINDING_PROBLEM, who, "%.300s; " REMEDY_NO_STATE, error);
         } else if (strcmp(error, REFUSAL_NO_LEADER) != 0 && strcmp(error, REFUSAL_MEMORY) != 0) {
             findings_add(list, FINDING_PROBLEM, who, "%.2000s; its log says what to do", error);
         }

@@ -351,7 +351,8 @@ copy is damaged.
 cannot open copy/log: 0000000001.seg is damaged: the sector at offset 512 does not match its checksum
 Start the node: it heals as soon as the others have a quorum.
 If node.heal is ask, it exits instead; run 'synod member replace n3 --endpoints https://10.0.0.1:2379,https://10.0.0.2:2379' and then, with this --data-dir,
-the command that it prints, or restore a copy of its data directory made after it last ran.
+the command that it prints, or restore a copy of its data directory made after it last ran;
+if no quorum is left, see 'synod repair plan'.
 exit code 1
 db3$ synod dump log --data-dir ./synod | head -1
 {"type":"identity","node":3,"cluster":"shop","engine":"raft"}

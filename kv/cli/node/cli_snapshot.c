@@ -19,12 +19,14 @@
 #include "kv/cli/node/serve_options.h"
 #include "kv/cli/node/snapshot_pipe.h"
 #include "kv/config/config.h"
+#include "kv/datadir/layout.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/bolt/bolt_reader.h"
 #include "kv/offline/etcd/etcd_file.h"
 #include "kv/offline/revision_leap.h"
 #include "kv/offline/snapshot_file.h"
 #include "kv/offline/snapshot_sink.h"
+#include "kv/offline/state_backup.h"
 #include "kv/server/server.h"
 #include "net/http/grpc.h"
 #include "proto/pb.h"
@@ -404,10 +406,36 @@ int cli_snapshot_write(struct cli *cli, const char *path,
     return end_save(&s, code != CLI_OK ? code : fill(cli, s.stream, ctx));
 }
 
+static int save_state(struct save *s, const char *dir)
+{
+    struct cli *cli = s->cli;
+    struct error loss = {0};
+    const int err = state_backup(layout_find(&cli->arena, dir), &loss, s->stream, &cli->failure);
+    if (loss.code != OK) {
+        cli_note("synod snapshot save: warning: %s; if you can, put the file back and save again",
+                 loss.cause);
+    }
+    if (err != OK) {
+        return cli_fail(cli, CLI_LOCAL, "nothing was saved: %s", error_line(&cli->failure).text);
+    }
+    cli_note("synod snapshot save: warning: this backup may lack acknowledged writes after its "
+             "revision, because it leaves out the log; prefer 'synod repair plan' if that works; "
+             "otherwise give the backup with the highest revision to 'synod snapshot restore', "
+             "never with --keep-history");
+    return CLI_OK;
+}
+
 static int run_save(struct cli *cli, const struct cli_args *args)
 {
     struct save s = {.cli = cli, .path = args->words[0], .format = args->values[0]};
-    int code = cli_connect(cli);
+    const char *dir = args->values[1].text;
+    const bool aimed = cli->aim[COMMON_ENDPOINTS] != NULL || cli->aim[COMMON_DIR] != NULL;
+    if (dir != NULL && (dir[0] == '\0' || aimed || s.format.number == SAVE_ETCD)) {
+        return cli_fail(cli, CLI_USAGE,
+                        "--data-dir needs the directory of a stopped node, and cannot be combined "
+                        "with --endpoints, --dir or --format etcd");
+    }
+    int code = dir == NULL ? cli_connect(cli) : CLI_OK;
     s.piped = snapshot_pipe_is_meant(s.path);
     if (code == CLI_OK && s.piped) {
         s.path = cli_format(cli, "a temporary file in %s ($TMPDIR)", cli_temporary_dir(cli));
@@ -415,12 +443,17 @@ static int run_save(struct cli *cli, const struct cli_args *args)
     } else if (code == CLI_OK) {
         code = open_part(&s);
     }
-    return end_save(&s, code != CLI_OK ? code : fetch(&s));
+    if (code == CLI_OK) {
+        code = dir == NULL ? fetch(&s) : save_state(&s, dir);
+    }
+    return end_save(&s, code);
 }
 
 static const struct cli_flag save_flags[] = {
     {"format", 0, FLAG_CHOICE, "FORMAT", "synod (default), or etcd for 'etcdutl snapshot restore'",
      save_formats},
+    {"data-dir", 0, FLAG_TEXT | FLAG_IN_FULL, "DIR",
+     "last resort: save a stopped node's state, without its log", NULL},
 };
 
 const struct cli_command cli_snapshot_save = {
@@ -434,7 +467,9 @@ const struct cli_command cli_snapshot_save = {
         "the new snapshot is complete, verified and on disk. Only its owner can read it, because\n"
         "it contains all values and password hashes.\n\n"
         "If FILE is -, the snapshot is verified in $TMPDIR or /var/tmp and then written to\n"
-        "stdout, and the summary goes to stderr.\n",
+        "stdout, and the summary goes to stderr.\n\n"
+        "With --data-dir, it needs no cluster and changes no file in DIR, but the backup may lack\n"
+        "the latest acknowledged writes. Use it if no node starts and a repair is refused.\n",
     .examples = "  synod snapshot save backup.snap\n"
                 "  synod snapshot save --format etcd backup.db\n",
     CLI_FLAGS(save_flags),
@@ -577,7 +612,12 @@ static int open_to_restore(struct cli *cli, const char *path, struct archive_tar
     if (code != CLI_OK) {
         return code;
     }
-    if (flag != NULL && !flag->set) {
+    if (flag == NULL && ret_file->may_lack_writes) {
+        code = cli_fail(cli, CLI_USAGE,
+                        "%s was saved with --data-dir, so clients may have seen later revisions, "
+                        "which --keep-history would issue again; leave out that flag",
+                        path);
+    } else if (flag != NULL && !flag->set) {
         code = first_by_clock(cli, path, newest, &first);
     } else if (flag != NULL && first <= newest) {
         code = cli_fail(cli, CLI_USAGE,

@@ -20,6 +20,7 @@
 #include "kv/datadir/layout.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_move.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/disk/store_kind.h"
 #include "kv/offline/etcd/etcd_wal.h"
 #include "kv/offline/snapshot_file.h"
@@ -152,8 +153,8 @@ static int run_locked(const struct import *im)
         return CLI_OK;
     }
     /* The import must not delete the files of a node that etcd's were copied among. */
-    const bool used = layout_has_node(member) || node_dir_has(member, "state") ||
-                      node_dir_has(member, "state2") || node_dir_has(member, KEPT) ||
+    const bool used = layout_has_node(member) || node_dir_has(member, STATE_FIRST) ||
+                      node_dir_has(member, STATE_SECOND) || node_dir_has(member, KEPT) ||
                       store_found_at(node_dir_path(member, "log").text) != NULL;
     if (begun ? node_dir_has(member, "members") : used) {
         return etcd_member_refuse_mixed(im->cli, member);

@@ -11,6 +11,7 @@
 #include "base/text/shell.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/datadir/layout.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/disk/bolt/bolt_reader.h"
 #include "kv/offline/etcd/etcd_wal.h"
 #include "proto/json_to_pb.h"
@@ -108,7 +109,8 @@ static struct file_times latest(const char *dir, const char *const *names)
 static bool has_appeared(struct cli *cli, const char *dir)
 {
     const struct file_times start =
-        latest(dir, (const char *[]) {"state/CURRENT", "state2/CURRENT", "key", NULL});
+        latest(dir,
+               (const char *[]) {(STATE_FIRST "/CURRENT"), (STATE_SECOND "/CURRENT"), "key", NULL});
     const struct file_times member =
         latest(dir, (const char *[]) {"member", "member/snap", "member/snap/db", NULL});
     if (start.changed_ns < start.written_ns + SECOND_NS) {

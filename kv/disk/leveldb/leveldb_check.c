@@ -587,6 +587,19 @@ static int misfit(const char *file, const char *flaw, const struct leveldb_versi
     return STORE_FAIL(error, ERR_CORRUPT, "%s %s, so it does not match %s", file, flaw, v->file);
 }
 
+static bool logs_are_empty(const char *path, const uint64_t *numbers, size_t count)
+{
+    char file[PATH_SIZE];
+    struct stat st;
+    for (size_t i = 0; i < count; i++) {
+        leveldb_path(file, path, numbers[i], "log");
+        if (stat(file, &st) != 0 || st.st_size > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 int leveldb_logs_read(const char *path, struct leveldb_version *v, struct error *error)
 {
     char file[PATH_SIZE];
@@ -594,7 +607,8 @@ int leveldb_logs_read(const char *path, struct leveldb_version *v, struct error 
     uint64_t *numbers = xcalloc(FILES_MAX, sizeof numbers[0]);
     size_t count = 0;
     int rc = list_logs(path, v, numbers, &count, error);
-    if (rc == OK && (count == 0 || numbers[0] > v->log_number)) {
+    const bool excused = v->visitor.salvage.lost_end && logs_are_empty(path, numbers, count);
+    if (rc == OK && !excused && (count == 0 || numbers[0] > v->log_number)) {
         leveldb_path(file, path, v->log_number, "log");
         rc = misfit(file, "is missing", v, error);
         batches.skipped = store_salvaged(&v->visitor.salvage, rc, error);

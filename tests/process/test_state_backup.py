@@ -1,0 +1,207 @@
+"""`synod snapshot save --data-dir`, and the refusals that lead to it (docs/guide/backup.md)."""
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from commands import said
+from synod_cluster import LOCAL, OK, USAGE, Cluster, synod, wait_for
+from test_refused_start import SETTINGS
+from test_repair import files, plan, repair
+
+KEYS = {f"k{i:02}": f"<{i}>" * (1000 if i % 8 == 0 else 1) for i in range(24)}
+SAVE = "synod snapshot save FILE --data-dir DIR"
+
+
+def fill(c, keys):
+    """Leaves all nodes killed, with these keys in the write-ahead files of their states, and trimmed logs."""
+    c.start()
+    before = c[1].metric("etcd_server_proposals_applied_total")
+    for key, value in keys.items():
+        c.put(key, value)
+    c.wait_equal()
+    wait_for(lambda: c.cli("hash").returncode == OK, "the flush")
+    wait_for(lambda: all(c[i].metric("synod_log_first_index") > before + 4 for i in c.ids), "the trim")
+    c.kill()
+
+
+def prepared(nodes):
+    with Cluster(nodes=nodes, sections=SETTINGS) as c:
+        fill(c, KEYS)
+        fill(c, {f"late{i}": "v" for i in range(24)})
+        c.save_data(Path(c.dir, "saved"))
+        yield c
+
+
+@pytest.fixture(scope="module")
+def one():
+    yield from prepared(1)
+
+
+@pytest.fixture(scope="module")
+def three():
+    yield from prepared(3)
+
+
+def reset(c):
+    c.kill()
+    c.restore_data(Path(c.dir, "saved"))
+    for path in Path(c.dir, "backup"), *(Path(c[i].log_path) for i in c.ids):
+        path.unlink(missing_ok=True)
+    return c
+
+
+def remove(node, *patterns):
+    for pattern in patterns:
+        assert node.files(pattern), pattern
+        for path in node.files(pattern):
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+
+
+def save(c, *flags, folder=None):
+    before = files(c[1])
+    result = synod("snapshot", "save", f"{c.dir}/backup", "--data-dir", folder or c[1].data_dir, *flags)
+    assert files(c[1]) == before
+    assert (result.returncode == OK) == Path(c.dir, "backup").exists() == (b"may lack" in result.stderr), result
+    return result
+
+
+def has_keys(c, late=True):
+    assert c.cli("get", "k", "--prefix", "--print-value-only", node=1).stdout.decode().split() == [*KEYS.values()]
+    assert c.get("late23", node=1) == ("v" if late else None)
+
+
+def restores(c, late=True):
+    with Cluster(nodes=1) as new:
+        words = "snapshot", "restore", f"{c.dir}/backup", "-c", new.config_path, "--data-dir", new[1].data_dir
+        said(synod(*words, "--node", "1", "--keep-history"), USAGE, "later revisions")
+        assert synod(*words, "--node", "1").returncode == OK
+        new.start()
+        has_keys(new, late)
+
+
+@pytest.mark.parametrize("name", ["state", "state2"])
+def test_a_state_alone_is_enough(one, name):
+    c = reset(one)
+    remove(c[1], "[!s]*")
+    Path(c[1].data_dir, "state").rename(Path(c[1].data_dir, name))
+    assert save(c).returncode == OK
+    assert synod("snapshot", "save", "-", "--data-dir", c[1].data_dir).stdout == Path(c.dir, "backup").read_bytes()
+    restores(c)
+
+
+def test_a_running_node_and_conflicting_flags_are_refused(one):
+    c = reset(one)
+    for flags in ("--format", "etcd"), ("--endpoints", c[1].endpoint):
+        said(save(c, *flags), USAGE, flags[0])
+    c.start()
+    said(synod("snapshot", "save", f"{c.dir}/backup", "--data-dir", c[1].data_dir), LOCAL, "is running", "--endpoints")
+
+
+def test_only_the_log_tells_two_states_apart(one):
+    c = reset(one)
+    shutil.copytree(Path(c[1].data_dir, "state"), Path(c[1].data_dir, "state2"))
+    remove(c[1], "state2/**/owner")
+    assert save(c).returncode == OK
+    Path(c.dir, "backup").unlink()
+    remove(c[1], "log")
+    said(save(c), LOCAL, "two states")
+    remove(c[1], "state")
+    said(save(c), LOCAL, "half received")
+
+
+def test_a_missing_write_ahead_file_is_a_gap_if_a_newer_one_has_rows(one):
+    c = reset(one)
+    newer = max(c[1].files("state/*.log")).rename(Path(c[1].data_dir, "state/000999.log"))
+    said(save(c), LOCAL, ".log is missing")
+    newer.write_bytes(b"")
+    assert b".log is missing" in save(c).stderr
+    restores(c, late=False)
+
+
+@pytest.mark.parametrize("pattern", ["series/*.log", "series/*.ldb", "*.ldb", "*.val", "CURRENT"])
+def test_a_state_that_lacks_rows_is_refused(one, pattern):
+    c = reset(one)
+    remove(c[1], f"state/{pattern}")
+    result = save(c)
+    assert result.returncode == LOCAL and b"synod dump state" in result.stderr, result
+
+
+def start_in_vain(c):
+    for node in c.nodes.values():
+        node.start("--no-init")
+    for node in c.nodes.values():
+        wait_for(lambda n=node: not n.running() or re.search("none can heal|has no state", n.log()), "a refusal")
+
+
+@pytest.mark.parametrize("lost", ["log", "log/*", "log/SEGMENTS", "log/*.seg", "key", "[!s]*"])
+@pytest.mark.parametrize("size", ["one", "three"])
+def test_the_advice_leads_to_all_keys_after_every_node_has_lost_a_file(request, size, lost):
+    c = reset(request.getfixturevalue(size))
+    for node in c.nodes.values():
+        remove(node, lost)
+    start_in_vain(c)
+    c.kill()
+    assert "'synod repair plan'" in c[1].log()
+    assert SAVE in plan(*c.nodes.values()).stderr.decode()
+    assert save(c).returncode == OK
+    restores(c)
+
+
+def test_a_lone_node_whose_state_has_lost_its_end_names_the_backup(one):
+    c = reset(one)
+    remove(c[1], "state/**/*.log")
+    start_in_vain(c)
+    assert SAVE in c[1].log()
+    assert save(c).returncode == OK
+    restores(c, late=False)
+
+
+def set_all_states_aside(c):
+    for node in c.nodes.values():
+        Path(node.data_dir, "rebuild").touch()
+    start_in_vain(c)
+
+
+def test_all_advice_leads_to_the_states_that_were_set_aside(three):
+    c = reset(three)
+    set_all_states_aside(c)
+    wait_for(lambda: f"{SAVE}\n" in c.cli("why").stdout.decode(), "the advice of why")
+    c.kill()
+    refusal = plan(*c.nodes.values()).stderr.decode()
+    assert "nothing is lost" not in refusal
+    for advice in refusal, c[1].log(), synod("check", "--data-dir", c[1].data_dir).stdout.decode():
+        assert SAVE in advice and "damaged-" in advice
+    aside = re.search(r"the state in (\S+) reaches", refusal)[1]
+    said(save(c), LOCAL, "is empty", aside)
+    assert save(c, folder=aside).returncode == OK
+    restores(c)
+
+
+def put_state_back(node):
+    remove(node, "state*")
+    [state] = node.files("damaged-*/state*")
+    state.rename(Path(node.data_dir, state.name))
+
+
+def test_one_state_that_is_put_back_serves_the_whole_cluster(three):
+    c = reset(three)
+    set_all_states_aside(c)
+    c.kill()
+    put_state_back(c[2])
+    assert b"nothing is lost: start them" in plan(*c.nodes.values()).stderr
+    c.start()
+    has_keys(c)
+
+
+def test_a_quorum_without_a_state_is_repaired_from_a_node_with_a_damaged_log(three):
+    c = reset(three)
+    set_all_states_aside(c)
+    c.kill()
+    put_state_back(c[1])
+    for path in c[1].files("log/*.seg"):
+        path.write_bytes(path.read_bytes().replace(b"late23", b"lateXX"))
+    repair(c, *c.nodes.values())
+    has_keys(c)
