@@ -176,6 +176,11 @@ void transport_hurry(struct transport *t, uint32_t peer);
 /* Whether frames to the peer are queued rather than dropped now. */
 bool transport_connected(const struct transport *t, uint32_t peer);
 
+/* If a member's host name does not lead to it, the transport dials the IP address from which the
+ * member has connected. Returns that address while the link depends on it, and otherwise "". The
+ * text is valid for this turn of the loop. */
+const char *transport_fallback(const struct transport *t, uint32_t peer);
+
 /* Whether urgent frames to the peer have a connection of their own now. */
 bool transport_has_urgent_lane(const struct transport *t, uint32_t peer);
 
