@@ -539,6 +539,40 @@ def test_a_time_at_which_the_archiver_was_down_is_not_guessed():
         assert [(p["first_revision"], p["last_revision"]) for p in a.listed()["untimed"]] == [(1, 3)]
 
 
+@pytest.mark.parametrize("event", ["restore", "rollback"])
+def test_rotate_keeps_the_archive_of_another_history_and_starts_a_new_one(event):
+    with Cluster(nodes=1) as c, Archiver(c, "--rotate") as a:
+        c.start()
+        c.stop()
+        c.save_data(c.dir + "/old")
+        c.start()
+        os.mkdir(c.dir + "/real")
+        os.symlink("real", a.data_dir)
+        a.start()
+        for _ in range(5):
+            put(c[1], "before")
+        a.catch_up()
+        before = observe(c[1])
+        second = synod("archive", "run", a.data_dir, *a.flags)  # Its exit code 5 has another cause.
+        assert second.returncode == LOCAL and not list(Path(c.dir).glob("*-until-*"))
+        c.stop()
+        if event == "rollback":
+            c.restore_data(c.dir + "/old")
+        else:
+            shutil.rmtree(c[1].data_dir)
+            member = "--config", c.config_path, "--node", "1", "--data-dir", c[1].data_dir
+            assert synod("snapshot", "restore", a.data_dir, *member).returncode == OK
+        c.start()
+        put(c[1], "after")
+        a.says("starting a new archive")
+        a.catch_up()
+        assert a.stop() == OK
+        (old,) = Path(c.dir).glob("real-until-*")
+        assert old.name in a.log()
+        assert state_at(str(old)) == before
+        assert state_at(a.data_dir) == observe(c[1])
+
+
 def test_a_rollback_that_ends_in_the_same_entry_is_noticed():
     with Cluster(nodes=1) as c, Archiver(c) as a:
         c.start()

@@ -2,9 +2,16 @@
  * cli_archive_run.c - archive run: the loop that drives the follower and the keeper of bases, and
  * the archiver's metrics (docs/guide/backup.md).
  */
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
 #include <uv.h>
 
 #include "base/diag.h"
+#include "base/durable.h"
 #include "base/mem.h"
 #include "base/text/parse.h"
 #include "base/text/text.h"
@@ -27,6 +34,7 @@ struct archiver {
     uv_loop_t loop;
     uv_timer_t timer;
     uv_signal_t signals[2];
+    bool signaled;
     uint64_t started_ms;
     struct archive_writer writer;
     struct node_ring ring;
@@ -96,6 +104,7 @@ static void on_tick(uv_timer_t *timer)
 static void on_signal(uv_signal_t *handle, int number)
 {
     (void) number;
+    container_of(handle->loop, struct archiver, loop)->signaled = true;
     uv_stop(handle->loop);
 }
 
@@ -146,8 +155,9 @@ static int start(struct archiver *a, const char *dir, const struct cli_value *me
                                                                        : CLI_LOCAL);
 }
 
-/* Finishes the segment, so that a copy of the finished files has everything. */
-static int stop(struct archiver *a, int code)
+/* Finishes the segment, so that a copy of the finished files has everything. The directory
+ * stays locked. */
+static void stop(struct archiver *a)
 {
     struct error error = {0};
     log_follower_release(&a->follower);
@@ -162,11 +172,34 @@ static int stop(struct archiver *a, int code)
             DIAG_WARN("the last segment stays unfinished: %s", error_line(&error).text);
         }
     }
-    archive_writer_close(&a->writer);
-    return code;
 }
 
-enum { RUN_KEEP, RUN_BASE_EVERY, RUN_METRICS };
+/* Renames the directory of an archive that cli->failure shows to be of another history. Gives the
+ * path for the new archive, which differs from `dir` if that is a link. Returns an exit code. */
+static int rotate(struct cli *cli, const char *dir, const char **ret_next)
+{
+    char path[PATH_MAX];
+    if (realpath(dir, path) == NULL) {
+        return cli_fail(cli, CLI_LOCAL, "cannot find %s: %s", dir, strerror(errno));
+    }
+    const time_t now = (time_t) (server_wall_us() / 1000000);
+    struct tm utc;
+    char stamp[32];
+    (void) strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc)); /* it fits */
+    const char *old = cli_format(cli, "%s-until-%s", path, stamp);
+    if (!durable_rename(path, old)) {
+        DIAG_WARN("cannot rename %s to %s: %s", path, old, strerror(errno));
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    error_drop_advice(&cli->failure);
+    DIAG_WARN("%s; starting a new archive there, and keeping the old one in %s until you delete it",
+              error_line(&cli->failure).text, old);
+    error_clear(&cli->failure);
+    *ret_next = cli_format(cli, "%s", path);
+    return CLI_OK;
+}
+
+enum { RUN_KEEP, RUN_BASE_EVERY, RUN_METRICS, RUN_ROTATE };
 
 static const struct cli_flag run_flags[] = {
     [RUN_KEEP] = {"keep", 0, FLAG_DURATION, "DURATION",
@@ -177,6 +210,8 @@ static const struct cli_flag run_flags[] = {
                         NULL},
     [RUN_METRICS] = {"metrics", 0, FLAG_TEXT, "HOST:PORT",
                      "serve /metrics and /health at this address, without TLS", NULL},
+    [RUN_ROTATE] = {"rotate", 0, FLAG_SWITCH | FLAG_IN_FULL, NULL,
+                    "if the cluster has another history, rename DIR and start a new archive", NULL},
 };
 
 /* Other durations are in seconds by default, but --keep 7 would then delete nearly everything. */
@@ -193,27 +228,21 @@ static int demand_unit(struct cli *cli, const struct cli_args *args, size_t flag
     return CLI_OK;
 }
 
-static int run_archiver(struct cli *cli, const struct cli_args *args)
+/* Archives one history in `dir`, and returns an exit code. It sets ret_next only if another history
+ * follows, to the directory for that one. */
+static int follow(struct cli *cli, const struct cli_value *v, const char *dir,
+                  const char **ret_next)
 {
-    const struct cli_value *v = args->values;
     const uint64_t keep_ms = v[RUN_KEEP].set ? (uint64_t) v[RUN_KEEP].number : 0;
     const uint64_t usual_ms = UINT64_C(3600000) * BASE_EVERY_HOURS;
     const uint64_t every_ms = v[RUN_BASE_EVERY].set ? (uint64_t) v[RUN_BASE_EVERY].number
                               : keep_ms != 0        ? u64_min(usual_ms, keep_ms / 4)
                                                     : usual_ms;
     struct archiver a = {.cli = cli, .started_ms = cli_now_ms(), .writer = {.lock = -1, .fd = -1}};
-    if (args->words[0][0] == '\0') {
-        return cli_fail(cli, CLI_USAGE, "DIR is empty; give the directory of the archive");
-    }
-    if (demand_unit(cli, args, RUN_KEEP) != CLI_OK ||
-        demand_unit(cli, args, RUN_BASE_EVERY) != CLI_OK) {
-        return CLI_USAGE;
-    }
     if (uv_loop_init(&a.loop) != 0) {
         return cli_fail(cli, CLI_LOCAL,
                         "cannot create an event loop: raise the open file limit (ulimit -n)");
     }
-    diag_set_sink(diag_stderr_sink, NULL);
     node_ring_init(&a.ring, cli, &a.loop);
     a.follower = (struct log_follower) {.cli = cli,
                                         .ring = &a.ring,
@@ -224,12 +253,37 @@ static int run_archiver(struct cli *cli, const struct cli_args *args)
                                      .follower = &a.follower,
                                      .writer = &a.writer,
                                      .retention = {.every_ms = every_ms, .keep_ms = keep_ms}};
-    int code = start(&a, args->words[0], &v[RUN_METRICS]);
+    int code = start(&a, dir, &v[RUN_METRICS]);
     if (code == CLI_OK) {
         run_loop(&a);
-        code = a.follower.exit_code;
     }
-    return stop(&a, code);
+    stop(&a);
+    if (a.follower.foreign && v[RUN_ROTATE].set && !a.signaled) {
+        code = rotate(cli, dir, ret_next);
+    } else if (a.follower.exit_code != CLI_OK) {
+        code = cli_fail_error(cli, a.follower.exit_code);
+    }
+    archive_writer_close(&a.writer);
+    return code;
+}
+
+static int run_archiver(struct cli *cli, const struct cli_args *args)
+{
+    if (args->words[0][0] == '\0') {
+        return cli_fail(cli, CLI_USAGE, "DIR is empty; give the directory of the archive");
+    }
+    if (demand_unit(cli, args, RUN_KEEP) != CLI_OK ||
+        demand_unit(cli, args, RUN_BASE_EVERY) != CLI_OK) {
+        return CLI_USAGE;
+    }
+    diag_set_sink(diag_stderr_sink, NULL);
+    int code = CLI_OK;
+    for (const char *dir = args->words[0]; dir != NULL;) {
+        const char *next = NULL;
+        code = follow(cli, args->values, dir, &next);
+        dir = next;
+    }
+    return code;
 }
 
 const struct cli_command cli_archive_run = {
@@ -246,7 +300,8 @@ const struct cli_command cli_archive_run = {
         "DIR at any time. Only their owner can read the files, because they contain all values\n"
         "and password hashes.\n\n"
         "The command exits with 5 if DIR holds the history of another cluster. A cluster that was\n"
-        "restored or repaired needs a new DIR.\n",
+        "restored or repaired needs a new DIR. With --rotate, the command renames DIR to\n"
+        "DIR-until-TIME instead, and continues. It never prunes or deletes such a directory.\n",
     .examples = "  synod archive run /var/lib/synod-archive --keep 7d --metrics 127.0.0.1:2382\n"
                 "  synod snapshot restore /var/lib/synod-archive --time '2026-03-14 09:26'\n",
     CLI_FLAGS(run_flags),

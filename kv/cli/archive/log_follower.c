@@ -77,7 +77,8 @@ static void end_round(struct log_follower *f)
         return;
     }
     if (round.foreign || (round.refusals == round.failures && f->current_ms == 0)) {
-        f->exit_code = cli_fail_error(f->cli, round.foreign ? CLI_LOCAL : CLI_REFUSED);
+        f->exit_code = round.foreign ? CLI_LOCAL : CLI_REFUSED;
+        f->foreign = round.foreign;
     }
     f->due_ms += ROUND_PAUSE_MS;
     f->ring->stale = true; /* a connection may be dead without a sign, or a certificate renewed */
@@ -401,7 +402,7 @@ void log_follower_tick(struct log_follower *f)
     if (keep_files(f, now_ms, &error) != OK) {
         disk_failed(f, &error);
     } else if (node_ring_connect(f->ring) != OK) {
-        f->exit_code = cli_fail_error(f->cli, CLI_LOCAL);
+        f->exit_code = CLI_LOCAL;
     } else {
         ask(f);
     }

@@ -50,7 +50,8 @@ struct log_follower {
     bool following;       /* the last question has succeeded */
     uint64_t finish_ms;   /* when the segment is due to be finished, or 0 */
     uint64_t warned_ms;
-    int exit_code; /* not CLI_OK: it has given up, and said why */
+    int exit_code; /* not CLI_OK: it has given up, and cli_fail_error says why */
+    bool foreign;  /* it has given up because the cluster has proven to have another history */
 
     struct archive_history history; /* as the last node that was accepted has reported it */
     uint64_t accepted_ms; /* when the last question was asked whose answer was fit to be written */
