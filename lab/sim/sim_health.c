@@ -34,7 +34,7 @@ static void observe(const struct sim *sim, const struct node *n,
 {
     const struct state *state = replica_state(n->replica);
     bool advancing = state_paused_command(state) != 0 && state_work_done(state) != h->work;
-    if (status->applied != h->applied || advancing) {
+    if (advancing) {
         h->applied_us = sim->now_us;
     }
     /* A write that was open at the last check is still open if more are than have come since. */
@@ -45,7 +45,6 @@ static void observe(const struct sim *sim, const struct node *n,
         h->writing_us = sim->now_us;
     }
     h->checked_us = sim->now_us;
-    h->applied = status->applied;
     h->work = state_work_done(state);
     h->writes = status->writes;
 }
@@ -57,6 +56,12 @@ void sim_health_check(struct sim *sim, const struct node *n)
     struct health_record *h = &sim->health.nodes[n->number];
     if (h->life != n->life) {
         *h = (struct health_record) {.life = n->life, .waiting_us = sim->now_us};
+    }
+    /* A node may install a snapshot and drop it again between two checks, so every turn counts. */
+    const uint64_t applied = state_applied(replica_state(n->replica));
+    if (applied != h->applied) {
+        h->applied = applied;
+        h->applied_us = sim->now_us;
     }
     if (n->time_troubled || sim->now_us < h->checked_us + o[OPTION_GOSSIP]) {
         return;

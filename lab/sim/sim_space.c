@@ -101,10 +101,11 @@ void sim_space_set_aside(struct node *n)
     n->space.state = 0;
 }
 
-/* D11: the disks count, not what their nodes have said. */
+/* D11: the disks count, not what their nodes have said. The voters are those that the node knows
+ * of, because news of a change may still be on its way. C7 protects the state during that time. */
 static void judge_drop(struct sim *sim, const struct node *n, uint64_t index)
 {
-    const struct run_member *members = run_members(sim->run, sim->newest.number);
+    const struct run_member *members = run_members(sim->run, replica_members(n->replica)->number);
     uint32_t voters = 0;
     uint32_t holders = 0;
     uint32_t verified = 0;

@@ -11,6 +11,7 @@
 TEST_FIXTURE(node_setup, node_teardown)
 
 enum { ROUND_US = 200000, NOT_COMPARED = 1000 };
+enum { CHANGE_INDEX = 9 }; /* where hear_of_replacement puts its stop-sign */
 
 #define gossip(peer, ...)                                                                          \
     assert_ok(node_hear(peer, REPLICA_GOSSIP, .hash_index = NOT_COMPARED, __VA_ARGS__))
@@ -131,12 +132,13 @@ TEST(test_membership_is_not_told_to_a_node_of_another_cluster)
 TEST(test_membership_is_not_settled_in_advance_or_by_a_stranger)
 {
     start();
-    gossip(2, .ctx = 1);
+    gossip(2, .ctx = 1, .applied = CHANGE_INDEX);
     hear_of_replacement(NODE_SELF);
     assert_false(node_status().removed);
 
     struct peer_hello hello = node_hello(2);
     hello.settled = 1;
+    hello.applied = CHANGE_INDEX;
     const struct node_key stranger = node_key_of(9);
     struct buf why;
     buf_init(&why, sizeof node.why);
@@ -151,10 +153,38 @@ TEST(test_membership_late_message_does_not_take_a_peer_back_to_the_old_configura
 {
     start();
     hear_of_replacement(NODE_SELF);
-    gossip(2, .stamp.number = 1);
-    gossip(2, .stamp.number = 0);
-    gossip(3, .stamp.number = 1);
+    gossip(2, .stamp.number = 1, .applied = CHANGE_INDEX);
+    gossip(2, .stamp.number = 0, .applied = CHANGE_INDEX);
+    gossip(3, .stamp.number = 1, .applied = CHANGE_INDEX);
     node_pass(ROUND_US);
+    assert_true(node_status().removed);
+}
+
+TEST(test_membership_removed_node_stays_until_a_quorum_has_applied_the_change)
+{
+    start();
+    hear_of_replacement(NODE_SELF);
+    gossip(2, .stamp.number = 1, .applied = CHANGE_INDEX);
+    gossip(3, .stamp.number = 1, .applied = CHANGE_INDEX - 1);
+    node_pass(100 * node.options.consensus.election_us);
+    assert_false(node_status().removed);
+    gossip(3, .stamp.number = 1, .applied = CHANGE_INDEX);
+    node_pass(ROUND_US);
+    assert_true(node_status().removed);
+}
+
+/* Release 1.5.0 calls a configuration settled as soon as a quorum has begun it. */
+TEST(test_membership_removed_node_is_not_dismissed_by_a_peer_without_a_state)
+{
+    start();
+    hear_of_replacement(NODE_SELF);
+    struct peer_hello hello = node_hello(2);
+    hello.settled = 1;
+    hello.applied = 0;
+    assert_ok(node_greet(&hello, 0));
+    gossip(2, .ctx = 1, .applied = 0);
+    assert_false(node_status().removed);
+    gossip(2, .ctx = 1, .applied = CHANGE_INDEX);
     assert_true(node_status().removed);
 }
 
@@ -162,7 +192,7 @@ TEST(test_membership_removed_node_is_a_peer_for_20_more_election_timeouts)
 {
     start();
     hear_of_replacement(3);
-    gossip(2, .ctx = 1);
+    gossip(2, .ctx = 1, .applied = CHANGE_INDEX);
     node_pass(ROUND_US);
     node_pass(19 * node.options.consensus.election_us);
     assert_true(peer_status(3).leaving);

@@ -48,7 +48,8 @@ TEST(test_replica_is_removed_only_when_a_quorum_has_gone_on)
     assert_ok(node_greet(&hello, 0));
     for (uint32_t from = 4; from > 1; from--) {
         assert_false(node_status().removed);
-        assert_ok(node_hear(from, REPLICA_GOSSIP, .stamp = {.number = 1}, .hash_index = 9));
+        assert_ok(node_hear(from, REPLICA_GOSSIP, .stamp = {.number = 1}, .applied = 9,
+                            .hash_index = 9));
         node_pass(node.options.gossip_us);
     }
     assert_true(node_status().removed);

@@ -39,7 +39,7 @@ void reconfig_release(struct reconfig *rc)
 /* Planning and asking. */
 
 /* Errors: those of change_plan, ERR_MEMBER_OLD, ERR_AGAIN (this node's configuration has ended
- * elsewhere). */
+ * elsewhere, or a removed member may still be needed). */
 static int plan(const struct reconfig *rc, const struct change *change, struct value **ret_next,
                 struct change_report *ret_report)
 {
@@ -48,7 +48,7 @@ static int plan(const struct reconfig *rc, const struct change *change, struct v
     struct configuration next;
     uint8_t bytes[CONFIGURATION_SIZE_MAX];
     uint64_t ready = 0;
-    if (now->number != rc->ctx->configuration) {
+    if (now->number != rc->ctx->configuration || !members_may_plan_change(ms)) {
         return ERR_AGAIN;
     }
     for (uint32_t i = 0; i < now->members.count; i++) {

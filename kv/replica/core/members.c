@@ -159,24 +159,39 @@ void members_follow_engine(struct members *ms)
     }
 }
 
-void members_hear_settled(struct members *ms, uint32_t number)
+/* Up to release 1.5.0, a node says so even if no voter has a state. So a peer is believed only if
+ * it has applied the change itself. */
+void members_hear_settled(struct members *ms, uint32_t number, uint64_t applied)
 {
-    ms->settled = (uint32_t) u64_max(ms->settled, u64_min(number, ms->newest.number));
+    if (number >= ms->newest.number && applied >= ms->sign.index) {
+        ms->settled = ms->newest.number;
+    }
 }
 
-/* C7: removed members stay until a quorum has begun the new configuration, and a little longer. */
+/* Whether the peer, which may be this node, runs the newest configuration with a state that has
+ * reached it. A node without a state can begin a configuration, too. */
+static bool has_applied_change(const struct members *ms, const struct peer *peer)
+{
+    const struct context *ctx = ms->ctx;
+    const bool own = peer->id == ctx->self;
+    const uint32_t number = own ? ctx->configuration : peer->configuration;
+    const uint64_t applied = own ? state_applied(ctx->state) : peer->applied;
+    return number >= ms->newest.number && applied >= ms->sign.index;
+}
+
+/* C7: a removed member may hold the last state. So it stays until a quorum of the new voters has
+ * applied the change, and a little longer. */
 static void settle(struct members *ms)
 {
     const struct context *ctx = ms->ctx;
-    uint64_t begun = 0;
+    uint64_t votes = 0;
     bool leavers = false;
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct peer *peer = &ms->peers[i];
-        uint32_t number = peer->id == ctx->self ? ctx->configuration : peer->configuration;
-        begun |= number >= ms->newest.number ? peer->vote : 0;
+        votes |= has_applied_change(ms, peer) ? peer->vote : 0;
         leavers = leavers || peer->leaving;
     }
-    if (quorum_reached(&ms->voters, begun)) {
+    if (quorum_reached(&ms->voters, votes)) {
         ms->settled = ms->newest.number;
     }
     if (ms->settled == ms->newest.number && ms->farewell_us == UINT64_MAX) {
@@ -252,6 +267,12 @@ bool members_removed(const struct members *ms)
     uint32_t self = ms->ctx->self;
     return configuration_member(&ms->newest, self) == NULL &&
            (ms->settled == ms->newest.number || configuration_member(&ms->former, self) == NULL);
+}
+
+bool members_may_plan_change(const struct members *ms)
+{
+    const bool stays = configuration_member(&ms->newest, ms->ctx->self) != NULL;
+    return ms->settled == ms->newest.number || (stays && !ms->ctx->stateless);
 }
 
 bool members_stranded(const struct members *ms)

@@ -74,7 +74,7 @@ struct members {
     struct stop_sign sign;       /* began `newest` and holds its texts; empty for the first one */
     struct configuration former; /* the one before `newest`; has no members if it is unknown */
     struct value *former_value;  /* holds the texts of `former` */
-    uint32_t settled;            /* a quorum has begun the configuration with this number */
+    uint32_t settled;            /* a quorum has applied the configuration with this number */
     uint64_t farewell_us;        /* removed members remain peers until then */
     uint16_t format_refused;     /* the cluster's format if this program lacks it, or else 0 */
 
@@ -91,8 +91,8 @@ void members_release(struct members *ms);
 void members_advance(struct members *ms, const struct stop_sign *sign);
 /* Advances to the engine's configuration. */
 void members_follow_engine(struct members *ms);
-/* A peer says that a quorum has begun the configuration with this number. */
-void members_hear_settled(struct members *ms, uint32_t number);
+/* A peer whose state is at index `applied` says that a quorum has applied this configuration. */
+void members_hear_settled(struct members *ms, uint32_t number, uint64_t applied);
 /* Call it once in each round of gossip. It may remove peers. */
 void members_tick(struct members *ms);
 /* Returns `changed`, and clears it. */
@@ -120,6 +120,9 @@ bool members_may_send_snapshot(const struct members *ms, const struct peer *peer
 
 /* Whether this node was removed, and is no longer needed (C7). */
 bool members_removed(const struct members *ms);
+/* The next change dismisses the members that the last one has removed. Returns whether this node
+ * knows that a state remains without them (C7). */
+bool members_may_plan_change(const struct members *ms);
 /* Whether this node has lost its state, and no peer that it hears can send one. */
 bool members_stranded(const struct members *ms);
 bool members_quorum_heard(const struct members *ms);
