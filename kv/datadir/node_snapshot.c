@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "kv/datadir/node_data.h"
 #include "kv/disk/remedy.h"
+#include "kv/state/footprint.h"
 #include "kv/state/put.h"
 #include "kv/state/rows.h"
 
@@ -222,6 +223,9 @@ static int spare_write(struct node_data *data, struct snapshot_job *job, struct 
     int err = spare->store == NULL ? spare_create(data, error) : OK;
     if (err == OK) {
         err = spare_add(data, job, error);
+    }
+    if (err == OK && !job->last) {
+        job->footprint = footprint_of_restored_rows(spare->machine);
     }
     if (err == OK && job->last) {
         err = node_data_own(data, data->spare_path, error);

@@ -53,6 +53,7 @@ struct snapshot_job {
     struct value *chunk; /* one reference; the worker only borrows that of a WRITE */
     bool last;
     struct state *state;      /* owned: restored from all chunks */
+    uint64_t footprint;       /* WRITE without `last` gives the memory of the new state so far */
     uint64_t applied;         /* RELOAD */
     struct store_place place; /* DEFRAGMENT, as the next one */
     uint64_t bytes_kept;

@@ -29,6 +29,12 @@ uint64_t footprint_of_state(const struct state *s)
            leases_count(s) * LEASE_BYTES + s->leases->keys_count * LEASE_KEY_BYTES;
 }
 
+uint64_t footprint_of_restored_rows(const struct state *s)
+{
+    ASSERT(s->leases->keys_count == 0); /* the leases get their keys after the last row */
+    return footprint_of_state(s) + s->mvcc->restore_leased * LEASE_KEY_BYTES;
+}
+
 uint64_t footprint_of_unwritten(const struct state *s)
 {
     const struct records *r = &s->mvcc->records;

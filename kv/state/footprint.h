@@ -11,6 +11,9 @@
 /* Returns what only deletes and compactions can free: the keys, their history and the leases. */
 uint64_t footprint_of_state(const struct state *s);
 
+/* Returns what footprint_of_state would be if the rows that are being restored ended here. */
+uint64_t footprint_of_restored_rows(const struct state *s);
+
 /* Returns what the changes take that are not on the disk yet. */
 uint64_t footprint_of_unwritten(const struct state *s);
 

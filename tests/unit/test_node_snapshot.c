@@ -3,6 +3,9 @@
  */
 #include "base/mem.h"
 #include "kv/datadir/node_data.h"
+#include "kv/state/footprint.h"
+#include "lab/support/api_make.h"
+#include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 
@@ -114,4 +117,22 @@ TEST(test_node_snapshot_whose_keys_do_not_ascend_is_refused)
     assert_int_equal(write_chunk(chunk_of(0, 1), false), OK);
     assert_int_equal(write_chunk(chunk_of(test.rows_count - 1, test.rows_count), false), OK);
     assert_int_equal(write_chunk(chunk_of(1, test.rows_count - 1), true), ERR_MALFORMED);
+}
+
+TEST(test_node_snapshot_measures_the_memory_of_the_rows_so_far)
+{
+    (void) answer(API_GRANT(7, 60));
+    for (const char *key = "abcdef"; *key != 0; key++) {
+        (void) answer(API_PUT(key, "1", .lease = 7));
+        (void) answer(API_PUT(key, "2", .lease = 7));
+    }
+    (void) put("ef", "without its lease");
+    (void) del("f", "");
+    settle();
+    assert_int_equal(write_chunk(chunk_of(0, 3), false), OK);
+    const uint64_t first = job.footprint;
+    assert_int_equal(write_chunk(chunk_of(3, test.rows_count), false), OK);
+    assert_true(job.footprint > first);
+    restart();
+    assert_int_equal(job.footprint, footprint_of_state(test.s));
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "kv/datadir/node_data.h"
+#include "kv/state/footprint.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 
@@ -165,4 +166,85 @@ TEST(test_replica_unload_database_that_has_gone_back_is_damaged)
     node_snapshot_run(&data, &job, NULL);
     assert_int_equal(job.err, ERR_STATE_DAMAGED);
     assert_null(job.state);
+}
+
+/* The guess says that both states fit, and the measurement decides. */
+
+/* Gives the node a limit of which its state takes one part in `parts`. Returns what that leaves. */
+static uint64_t start_with_room(uint64_t parts)
+{
+    start();
+    flush();
+    assert_ok(node_restart());
+    const uint64_t own = footprint_of_state(replica_state(node.replica));
+    node.options.memory.limit = 4 * parts * own;
+    assert_ok(node_restart());
+    flush();
+    return memory_plan_state_max(node.options.memory.limit) - own;
+}
+
+/* Begins a transfer beside the old state, whose first rows take this much memory. Returns the kind
+ * of the job that follows. */
+static int attempt(uint64_t footprint)
+{
+    node_forget_sent();
+    first_chunk_comes(await_ask(), FAR);
+    list_entry(list_first(&node.jobs), struct snapshot_job, node)->footprint = footprint;
+    node_forget_sent();
+    assert_int_equal(finish_job(), SNAPSHOT_WRITE);
+    assert_int_equal(node_status().keys, 1);
+    const int next = finish_job();
+    replica_disk_measured(node.replica, &(struct disk_measure) {.free = UINT64_C(1) << 40});
+    return next;
+}
+
+TEST(test_replica_unload_is_not_needed_for_an_index_that_just_fits)
+{
+    assert_int_equal(attempt(start_with_room(3)), NO_JOB);
+    assert_int_equal(node_status().snapshot_from, SENDER);
+}
+
+TEST(test_replica_unload_is_not_worth_it_for_a_small_state)
+{
+    assert_int_equal(attempt(start_with_room(20) + 1), NO_JOB);
+    assert_int_equal(node_status().snapshot_from, SENDER);
+}
+
+TEST(test_replica_unload_follows_a_transfer_that_has_outgrown_the_memory)
+{
+    const uint64_t room = start_with_room(3);
+    assert_int_equal(attempt(room + 1), SNAPSHOT_DISCARD);
+    for (int i = 0; i < ROUNDS_MAX; i++) {
+        node_pass(node.options.gossip_us); /* The node is alone for a while. */
+    }
+    assert_int_equal(finish_job(), NO_JOB);
+    assert_int_equal(node_status().keys, 1);
+
+    first_chunk_comes(await_ask(), FAR);
+    assert_int_equal(finish_job(), SNAPSHOT_UNLOAD);
+    list_entry(list_first(&node.jobs), struct snapshot_job, node)->footprint = 2 * room;
+    assert_int_equal(finish_job(), SNAPSHOT_WRITE);
+    assert_int_equal(finish_job(), NO_JOB); /* There is nothing left to free, so it goes on. */
+}
+
+TEST(test_replica_unload_restart_between_attempts_measures_again)
+{
+    const uint64_t room = start_with_room(3);
+    assert_int_equal(attempt(room + 1), SNAPSHOT_DISCARD);
+    assert_ok(node_restart());
+    flush();
+    assert_int_equal(attempt(room + 1), SNAPSHOT_DISCARD);
+    first_chunk_comes(await_ask(), FAR);
+    assert_int_equal(finish_job(), SNAPSHOT_UNLOAD);
+}
+
+TEST(test_replica_unload_measurement_is_forgotten_once_the_node_has_caught_up)
+{
+    const uint64_t room = start_with_room(3);
+    assert_int_equal(attempt(room + 1), SNAPSHOT_DISCARD);
+    assert_ok(
+        node_hear(SENDER, REPLICA_GOSSIP, .applied = node_status().applied, .hash_index = FAR));
+    node_turn();
+    assert_true(node_status().caught_up);
+    assert_int_equal(attempt(room), NO_JOB);
 }

@@ -8,6 +8,7 @@ enum {
     PROGRAM_BYTES = 20 << 20,    /* a process is at least this much larger than its state */
     AMPLE_BYTES = 1 << 30,       /* with this much to spare, no transaction is too large */
     SMALL_SHARE = 10,            /* a state is small up to one part in this many of its maximum */
+    SMALL_BYTES_MAX = 64 << 20,  /* the margin above that maximum does not grow with the limit */
     CHANGES_BYTES_MIN = 1 << 20, /* an overfull node must still be able to delete */
     BACKLOG_SHARE = 4,
     CLEAR_PERCENT = 95,
@@ -133,4 +134,12 @@ bool memory_monitor_fits_second_state(const struct memory_monitor *m, uint64_t p
     const uint64_t max = memory_plan_state_max(m->ctx->options.memory.limit);
     const uint64_t own = footprint_of_state(m->ctx->state);
     return max == 0 || own <= max / SMALL_SHARE || 100 + u64_max(percent, 100) <= max * 100 / own;
+}
+
+bool memory_monitor_fits_beside(const struct memory_monitor *m, uint64_t bytes)
+{
+    const uint64_t max = memory_plan_state_max(m->ctx->options.memory.limit);
+    const uint64_t own = footprint_of_state(m->ctx->state);
+    const bool small = own <= u64_min(max / SMALL_SHARE, SMALL_BYTES_MAX);
+    return max == 0 || small || own + bytes <= max;
 }

@@ -45,5 +45,7 @@ bool memory_monitor_drops(const struct memory_monitor *m, const struct peer *fro
 bool memory_monitor_backlogged(const struct memory_monitor *m);
 /* Whether this state leaves room for another whose rows are `percent` % as large. */
 bool memory_monitor_fits_second_state(const struct memory_monitor *m, uint64_t percent);
+/* Whether this state may stay in memory beside another that is known to take this many bytes. */
+bool memory_monitor_fits_beside(const struct memory_monitor *m, uint64_t bytes);
 
 #endif

@@ -77,10 +77,13 @@ static uint64_t headroom_wanted(const struct reclaimer *c)
 /* Whether the index of the snapshot may not fit into memory next to the old one. */
 static bool memory_lacks(const struct reclaimer *c, const struct peer *sender)
 {
+    const struct memory_monitor *memory = c->space->memory;
+    if (state_applied(c->ctx->state) == 0) {
+        return false;
+    }
     uint64_t own_bytes = u64_max(space_monitor_snapshot_size(c->space), 1);
-    return state_applied(c->ctx->state) > 0 &&
-           !memory_monitor_fits_second_state(c->space->memory,
-                                             sender->state_bytes * 100 / own_bytes);
+    return !memory_monitor_fits_second_state(memory, sender->state_bytes * 100 / own_bytes) ||
+           !memory_monitor_fits_beside(memory, c->footprint);
 }
 
 /* A node that has just returned has not heard all voters yet. If too many stay away, the cluster
@@ -164,6 +167,18 @@ bool reclaimer_overflows(struct reclaimer *c)
     }
     c->overflow_until_us = c->ctx->now_us + OVERFLOW_TIMEOUT * context_peer_timeout_us(c->ctx);
     return true;
+}
+
+bool reclaimer_outgrows_memory(struct reclaimer *c, uint64_t footprint)
+{
+    const bool has_state = state_applied(c->ctx->state) > 0;
+    c->footprint = u64_max(c->footprint, footprint);
+    return has_state && !memory_monitor_fits_beside(c->space->memory, footprint);
+}
+
+void reclaimer_forget_footprint(struct reclaimer *c)
+{
+    c->footprint = 0;
 }
 
 void reclaimer_run(struct reclaimer *c, uint64_t received)

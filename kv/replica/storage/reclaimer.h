@@ -13,6 +13,10 @@
  * drops. Evidence needs no such care, because nobody counts it.
  *
  * Without that quorum, a node that lacks only memory unloads its state: the files stay.
+ *
+ * The first plan guesses the new state's memory from its size on the sender's disk. The transfer
+ * then measures it, and ends as soon as both states no longer fit. Later plans use that
+ * measurement. A restart forgets it, which only costs one more attempt.
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_RECLAIMER_H
 #define SYNOD_KV_REPLICA_STORAGE_RECLAIMER_H
@@ -33,6 +37,7 @@ struct reclaimer {
     uint64_t free_before;       /* the free bytes when the last transfer began */
     uint64_t overflow_until_us; /* until then, free_before is known to be too little */
     uint64_t quorum_until_us;   /* a node that lacks memory waits for a quorum until then, or 0 */
+    uint64_t footprint;         /* the memory that the new state was seen to need at least, or 0 */
 };
 
 enum snapshot_plan {
@@ -50,6 +55,11 @@ void reclaimer_unneeded(struct reclaimer *c);
 bool reclaimer_paused(const struct reclaimer *c);
 /* Whether the transfer must end for lack of space. The next plan then takes that into account. */
 bool reclaimer_overflows(struct reclaimer *c);
+/* Notes that the rows received so far take this much memory. Returns whether the transfer must end,
+ * so that the next plan can free the old state. */
+bool reclaimer_outgrows_memory(struct reclaimer *c, uint64_t footprint);
+/* The node has caught up, so a later snapshot has to be measured again. */
+void reclaimer_forget_footprint(struct reclaimer *c);
 bool reclaimer_may_drop_state(const struct reclaimer *c);
 /* Whether the disk has the whole state, so that a reload would bring the same one back. */
 bool reclaimer_may_unload_state(const struct reclaimer *c);

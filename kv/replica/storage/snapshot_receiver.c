@@ -123,8 +123,11 @@ static void ask_next(struct snapshot_receiver *rx)
 static void begin(struct snapshot_receiver *rx, uint32_t sender)
 {
     struct install *in = &rx->install;
+    if (rx->ctx->caught_up) {
+        rx->in_a_row = 0;
+        reclaimer_forget_footprint(rx->reclaimer);
+    }
     enum snapshot_plan plan = reclaimer_plan(rx->reclaimer, members_peer(rx->members, sender));
-    rx->in_a_row = rx->ctx->caught_up ? 0 : rx->in_a_row;
     rx->ctx->caught_up = false;
     if (plan == PLAN_DROP_STATE) {
         output_add_job(rx->output, SNAPSHOT_EMPTY)->last = true;
@@ -474,6 +477,8 @@ void snapshot_receiver_job_done(struct snapshot_receiver *rx, struct snapshot_jo
         in->state = job->state;
         job->state = NULL;
         enter(rx, INSTALL_COMPLETE);
+    } else if (reclaimer_outgrows_memory(rx->reclaimer, job->footprint)) {
+        abandon(rx);
     } else {
         in->write_took_us = rx->ctx->now_us - in->write_since_us;
         ask_next(rx);

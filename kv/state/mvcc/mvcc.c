@@ -442,6 +442,8 @@ int state_restore_head(struct state *s, struct bytes key, struct bytes head, uin
     m->puts_bytes += record.tombstone ? 0 : state.weight;
     m->keys_bytes += record.tombstone ? 0 : record.key.size;
     m->keys_bytes -= old.live ? record.key.size : 0;
+    m->restore_leased += record.lease != 0 ? 1 : 0;
+    m->restore_leased -= old.lease != 0 ? 1 : 0;
     return record_follows(m, revision, &record, &old) ? OK : ERR_CORRUPT;
 }
 

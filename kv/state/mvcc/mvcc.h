@@ -129,6 +129,7 @@ struct mvcc {
     struct revision restore_last;
     int64_t restore_next;   /* the next revision above `compact`; none may lack */
     uint64_t restore_bytes; /* see footprint_expect_rows; 0: the rows are not kept */
+    uint64_t restore_leased; /* how many of the keys restored so far have a lease */
 
     struct read_ahead ahead;
 };
