@@ -3,6 +3,7 @@
  * whom it counts as ready (docs/internals/membership.md: C6, C7, C10; docs/learn/configurations.md:
  * C3, C8, C9).
  */
+#include "kv/replica/replica_internal.h"
 #include "lab/sim/disk.h"
 #include "tests/support/stop_signs.h"
 #include "tests/support/test.h"
@@ -318,6 +319,36 @@ TEST(test_membership_change_is_not_planned_by_a_node_whose_log_lags_behind_a_cha
                                        .change = {.id = 7, .engine = ENGINE_PAXOS},
                                        .dry_run = true});
     assert_int_equal(node.replies_count, 0);
+}
+
+/* C7: a second change would end the stay of the member that the first one has removed. */
+static void expect_second_change_waits(uint32_t removed, bool state_lost)
+{
+    start();
+    const struct change removal = {.kind = CHANGE_REMOVE, .rules = RULES_FORCE, .member = removed};
+    struct configuration next;
+    struct change_report report;
+    assert_ok(change_plan(replica_members(node.replica), &removal, 7, &next, &report));
+    next.first_leader = 2;
+    const struct stamp stamp = enter(&next);
+    node.replica->ctx.stateless = state_lost;
+    call((struct replica_change_args) {.call = 1,
+                                       .change = {.id = 7, .from = 1, .engine = ENGINE_PAXOS},
+                                       .dry_run = true});
+    assert_int_equal(node.replies_count, 0);
+    gossip(2, .stamp = stamp, .ctx = 1, .applied = 1);
+    node_pass(node.options.consensus.resend_us);
+    assert_int_equal(node.replies_count, 1);
+}
+
+TEST(test_membership_change_waits_at_a_removed_node_that_may_have_the_last_state)
+{
+    expect_second_change_waits(NODE_SELF, false);
+}
+
+TEST(test_membership_change_waits_at_a_node_that_may_need_the_state_of_a_removed_one)
+{
+    expect_second_change_waits(3, true);
 }
 
 TEST(test_membership_change_that_loses_to_one_with_the_same_engine_is_superseded)
