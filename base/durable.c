@@ -9,8 +9,12 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
+
+#include "base/mem.h"
 
 static bool path_join(char ret_path[PATH_MAX], const char *path, const char *suffix)
 {
@@ -72,7 +76,63 @@ bool durable_write(struct durable_file file, struct bytes content)
     return named && durable_sync_parent(file.path);
 }
 
-bool durable_copy(const char *from, const char *to)
+static ssize_t read_once(int fd, uint8_t *data, size_t size, uint64_t offset)
+{
+    const ssize_t got = TEMP_FAILURE_RETRY(pread(fd, data, size, (off_t) offset));
+    if (got < 0 && errno == EBADMSG) { /* Some file systems report a wrong checksum this way. */
+        errno = EIO;
+    }
+    return got;
+}
+
+static uint64_t now_ms(void)
+{
+    struct timespec now = {0};
+    (void) clock_gettime(CLOCK_MONOTONIC, &now); /* This clock always exists. */
+    return ((uint64_t) now.tv_sec * 1000) + ((uint64_t) now.tv_nsec / 1000000);
+}
+
+/* Reads no further than to the end of the block at `offset`, with retries. */
+static ssize_t read_block(int fd, uint8_t *data, size_t size, uint64_t offset)
+{
+    enum { PAUSE_MS = 100, RETRY_MS = 2000, NO_RETRY_MS = 60000 };
+    static _Thread_local uint64_t no_retry_until_ms;
+    const uint64_t began_ms = now_ms();
+    size = u64_min(size, DURABLE_BLOCK_SIZE - (offset % DURABLE_BLOCK_SIZE));
+    for (;;) {
+        const bool last = now_ms() >= began_ms + RETRY_MS;
+        const ssize_t got = read_once(fd, data, size, offset);
+        if (got >= 0 || errno != EIO || began_ms < no_retry_until_ms) {
+            return got;
+        }
+        if (last) {
+            no_retry_until_ms = now_ms() + NO_RETRY_MS;
+            return got;
+        }
+        (void) usleep(PAUSE_MS * 1000); /* A signal only brings the next try forward. */
+    }
+}
+
+ssize_t durable_read(int fd, void *ret_data, size_t size, uint64_t offset)
+{
+    uint8_t *data = ret_data;
+    bool by_blocks = false; /* One bad block fails a whole read, without saying which it is. */
+    size_t done = 0;
+    while (done < size) {
+        const ssize_t got = by_blocks ? read_block(fd, data + done, size - done, offset + done)
+                                      : read_once(fd, data + done, size - done, offset + done);
+        if (got > 0) {
+            done += (size_t) got;
+        } else if (got < 0 && errno == EIO && !by_blocks) {
+            by_blocks = true;
+        } else {
+            return done > 0 ? (ssize_t) done : got;
+        }
+    }
+    return (ssize_t) done;
+}
+
+static bool copy_file(const char *from, const char *to, bool damaged)
 {
     uint8_t block[64 << 10];
     char path[PATH_MAX];
@@ -84,9 +144,14 @@ bool durable_copy(const char *from, const char *to)
     const struct durable_file copy = {.temporary = to, .mode = st.st_mode & 0777};
     const int out = open_temporary(copy, path);
     bool good = out >= 0;
-    for (ssize_t size = 1; good && size != 0;) {
-        size = read(in, block, sizeof block);
-        good = size < 0 ? errno == EINTR : write_all(out, bytes_of(block, (size_t) size));
+    uint64_t at = 0;
+    for (ssize_t size = 1; good && size != 0; at += (uint64_t) size) {
+        size = durable_read(in, block, sizeof block, at);
+        if (size < 0 && errno == EIO && damaged) {
+            size = (ssize_t) u64_min(DURABLE_BLOCK_SIZE, u64_max((uint64_t) st.st_size, at) - at);
+            memset(block, 0xff, DURABLE_BLOCK_SIZE);
+        }
+        good = size >= 0 && write_all(out, bytes_of(block, (size_t) size));
     }
     good = out >= 0 && close_after(out, good && fsync(out) == 0);
     if (!good) {
@@ -95,6 +160,16 @@ bool durable_copy(const char *from, const char *to)
         errno = number;
     }
     return close_after(in, good);
+}
+
+bool durable_copy(const char *from, const char *to)
+{
+    return copy_file(from, to, false);
+}
+
+bool durable_copy_damaged(const char *from, const char *to)
+{
+    return copy_file(from, to, true);
 }
 
 bool durable_rename(const char *from, const char *to)

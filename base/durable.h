@@ -1,5 +1,6 @@
 /*
- * durable.h - writes and renames files so that a power cut leaves the old file or the new one.
+ * durable.h - writes and renames files so that a power cut leaves the old file or the new one,
+ * and reads them so that a passing fault of the disk is not mistaken for damage.
  *
  * All functions block, and are not for the core. When one returns false, errno says why.
  */
@@ -8,6 +9,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "base/bytes.h"
 #include "base/err.h"
@@ -27,6 +29,23 @@ MUST_USE bool durable_write(struct durable_file file, struct bytes content);
 /* Copies a file, and syncs the copy's content but not its name. A failure leaves no copy. It sets
  * the mode only when it creates the file, because some mounts refuse fchmod. */
 MUST_USE bool durable_copy(const char *from, const char *to);
+
+/* Works like durable_copy, for a file that is only kept as evidence. The copy has bytes 0xff in
+ * place of an unreadable block, because zeros or an early end could pass for a torn write. */
+MUST_USE bool durable_copy_damaged(const char *from, const char *to);
+
+/* A disk or file system loses data in blocks of this size, or in multiples of it. */
+enum { DURABLE_BLOCK_SIZE = 4096 };
+
+/*
+ * Works like pread, but stops early only at the end of the file or before a block that fails.
+ * EIO means that the block at `offset` is unreadable, which callers treat as damage. It may be a
+ * bad sector, or a flipped bit on a file system with checksums.
+ *
+ * It retries such a read for two seconds. After that has failed, the thread does not wait again for
+ * a minute, so that many bad blocks take no longer than one.
+ */
+MUST_USE ssize_t durable_read(int fd, void *ret_data, size_t size, uint64_t offset);
 
 /* Renames a file or directory, whose content is already durable, within its directory. If only the
  * sync fails, the new name is visible but may not survive a power cut. */

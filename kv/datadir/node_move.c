@@ -18,7 +18,7 @@
 /* Deletes the original only when the copy and its name are durable. */
 static bool move_by_copy(const char *from, const char *to)
 {
-    return durable_copy(from, to) && durable_sync_parent(to) && unlink(from) == 0;
+    return durable_copy_damaged(from, to) && durable_sync_parent(to) && unlink(from) == 0;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): the depth is that of the directory, at most PATH_MAX / 2. */

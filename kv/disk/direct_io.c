@@ -7,6 +7,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/durable.h"
+
 /* The kernel drops only whole pages, and no architecture has larger ones than this. */
 enum { PAGE_SIZE_MAX = 64 << 10 };
 
@@ -33,7 +35,7 @@ ssize_t direct_io_write(int fd, struct bytes data, uint64_t offset)
 ssize_t direct_io_read(int fd, uint8_t *ret_data, size_t size, uint64_t offset)
 {
     if (fcntl(fd, F_SETFL, O_DIRECT) == 0) {
-        ssize_t got = pread(fd, ret_data, size, (off_t) offset);
+        ssize_t got = durable_read(fd, ret_data, size, offset);
         if (got >= 0 || errno != EINVAL) {
             return got;
         }
@@ -45,5 +47,5 @@ ssize_t direct_io_read(int fd, uint8_t *ret_data, size_t size, uint64_t offset)
     if (from < offset) { /* Other readers may need the pages before the range. */
         (void) posix_fadvise(fd, (off_t) from, (off_t) (offset - from), POSIX_FADV_WILLNEED);
     }
-    return pread(fd, ret_data, size, (off_t) offset);
+    return durable_read(fd, ret_data, size, offset);
 }

@@ -20,8 +20,8 @@ void direct_io_enable(int fd);
 /* Works like pwrite. After a refused transfer, the file stays without direct I/O. */
 ssize_t direct_io_write(int fd, struct bytes data, uint64_t offset);
 
-/* Works like pread, but reads from the disk: without direct I/O, it first asks the kernel to drop
- * that range from the page cache. */
+/* Works like durable_read, but reads from the disk: without direct I/O, it first asks the kernel to
+ * drop that range from the page cache. */
 ssize_t direct_io_read(int fd, uint8_t *ret_data, size_t size, uint64_t offset);
 
 #endif

@@ -296,8 +296,7 @@ int offline_describe(const struct datadir *dir, bool all, struct buf *report)
     SAY("%sThe state is at entry %" PRIu64 " and revision %" PRId64 ", with %" PRIu64 " key%s.\n",
         all ? "\n" : "", applied, state_revision(d->machine), PLURAL(state_keys(d->machine)));
     if (applied < log->trimmed.index) {
-        SAY("The node must fetch the state from a peer before it can serve; " REMEDY_NO_STATE
-            ".\n");
+        SAY("The node must fetch the state from a peer before it can serve; " REMEDY_NO_STATE "\n");
     }
     if (all && err == OK) {
         err = say_state(d, report);

@@ -19,7 +19,7 @@
 
 enum { PART_FILES, PART_LOG, PART_STATE, PARTS };
 enum { SECOND_US = 1000 * 1000, SOON_US = 60 * SECOND_US };
-enum { HURRY_BYTES_PER_SECOND = 128 << 20 };
+enum { HURRY_BYTES_PER_SECOND = 128 << 20, MISSES_MAX = 3 };
 
 void scrubber_init(struct scrubber *c, struct server_context *context)
 {
@@ -82,6 +82,18 @@ static bool uncache(const char *dir, const char *name)
     return fd >= 0 || (errno != EMFILE && errno != ENFILE);
 }
 
+/* This opens the folder, because a shared one may answer stat from a cache. */
+static bool folder_is_away(const struct scrub_step *step, const struct node_data *data)
+{
+    const struct node_path log = node_dir_path(step->dir, "log");
+    const int fd =
+        open(step->part == PART_STATE ? data->state_path : log.text, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void) close(fd); /* Nothing was written. */
+    }
+    return fd < 0;
+}
+
 /* Errors: ERR_NOT_FOUND (the card is of no use), and those of writing the key. */
 static int scrub_files(struct scrub_step *step)
 {
@@ -109,9 +121,11 @@ void scrub_step_run(struct scrub_step *step, const struct node_data *data)
 {
     error_clear(&step->error);
     step->bytes = 0;
+    step->away = folder_is_away(step, data);
     step->err = step->part == PART_FILES ? scrub_files(step)
                 : step->part == PART_LOG ? logstore_scrub(data->log, &step->bytes, &step->error)
                                          : store_scrub(data->state, &step->bytes, &step->error);
+    step->away = step->away || folder_is_away(step, data);
 }
 
 /* ---- The loop */
@@ -222,7 +236,12 @@ void scrubber_end_step(struct scrubber *c)
     c->rebuilds = c->step.rebuilds;
     const uint64_t rate = u64_max(o->scrub_rate, c->hurries ? HURRY_BYTES_PER_SECOND : 1);
     uint64_t wait_us = c->step.bytes * SECOND_US / rate;
-    if (c->step.err != ERR_AGAIN) {
+    if (c->step.err == ERR_CORRUPT && c->step.away && c->misses < MISSES_MAX) {
+        c->misses++; /* A folder that vanishes for a moment is no damage, so the pass repeats. */
+        wait_us = SECOND_US;
+        DIAG_INFO("a folder in %s is missing; the scrubber will look again", c->step.dir);
+    } else if (c->step.err != ERR_AGAIN) {
+        c->misses = 0;
         end_part(c);
         wait_us += c->part == PART_FILES ? end_round(c) : 0;
     }

@@ -21,6 +21,7 @@ struct scrub_step {
     uint8_t key[REASON_SIZE]; /* DIR/key, as it was at the start */
     size_t key_size;
     uint8_t part;
+    bool away;     /* The part's folder was missing before or after the step. */
     bool rebuilds; /* the node would rebuild a damaged state, as of the beginning of the round */
     int err;
     uint64_t bytes;
@@ -31,6 +32,7 @@ struct scrubber {
     struct server_context *context;
     uint64_t due_us; /* of the next step; UINT64_MAX while one is in flight, or scrubbing is off */
     bool stepping;   /* a step is in flight */
+    uint8_t misses;  /* This many passes in a row have found their folder missing. */
     uint64_t rounds;
     uint64_t bytes;              /* scrubbed since the start */
     uint64_t round_begin;        /* the value of `bytes` when this round began */

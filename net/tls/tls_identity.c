@@ -84,8 +84,14 @@ int tls_no_password(char *to, int size, int writing, void *ctx)
 /* Both halves of the file, if they belong together; NULL if not. */
 static EVP_PKEY *key_read(FILE *file)
 {
-    EVP_PKEY *key = PEM_read_PrivateKey(file, NULL, tls_no_password, NULL);
-    EVP_PKEY *public_key = PEM_read_PUBKEY(file, NULL, tls_no_password, NULL);
+    char text[DURABLE_BLOCK_SIZE] = "";
+    const ssize_t size = durable_read(fileno(file), text, sizeof text, 0);
+    BIO *in = BIO_new_mem_buf(text, size < 0 ? 0 : (int) size);
+    ASSERT(in != NULL);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, tls_no_password, NULL);
+    EVP_PKEY *public_key = PEM_read_bio_PUBKEY(in, NULL, tls_no_password, NULL);
+    BIO_free(in);
+    OPENSSL_cleanse(text, sizeof text);
     bool good = key != NULL && public_key != NULL && EVP_PKEY_is_a(key, "ED25519") == 1 &&
                 EVP_PKEY_eq(key, public_key) == 1;
     EVP_PKEY_free(public_key);

@@ -44,6 +44,17 @@ def kept_aside(node):
     return len(glob.glob(os.path.join(node.data_dir, "damaged-*")))
 
 
+def test_a_folder_that_vanishes_for_a_moment_is_no_damage():
+    with Cluster(nodes=1, sections=SMALL) as c:
+        c.start()
+        state = os.path.join(c[1].data_dir, "state")
+        os.rename(state, state + ".away")
+        wait_for(lambda: "will look again" in c[1].log() or "found damage" in c[1].log(), "the scrubber")
+        os.rename(state + ".away", state)
+        rounds(c[1], 2)
+        assert "found damage" not in c[1].log()
+
+
 def test_flipped_bits_are_found_and_healed():
     with Cluster(sections=SMALL) as c:
         rows = fill(c)

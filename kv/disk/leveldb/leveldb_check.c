@@ -26,6 +26,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/durable.h"
 #include "base/enc.h"
 #include "base/hash/crc32c.h"
 #include "base/mem.h"
@@ -404,41 +405,59 @@ static size_t walk_find(struct walk *w, size_t at)
     return w->lost ? w->size : at;
 }
 
-static int walk_block(struct walk *w)
+/* Returns whether a salvage steps over this error. The next record may then begin anywhere. */
+static bool walk_salvaged(struct walk *w, int rc)
 {
-    int rc = walk_records(w, walk_find(w, 0));
-    while (store_salvaged(&w->version->visitor.salvage, rc, w->error)) {
-        w->lost = true;
-        w->zeros = w->ended = w->torn = w->in_record = false;
-        buf_clear(&w->record);
-        if (w->batches != NULL) {
-            *w->batches = (struct batches){.skipped = true, .number = w->batches->number};
-        }
-        rc = walk_records(w, walk_find(w, w->at + 1));
+    if (!store_salvaged(&w->version->visitor.salvage, rc, w->error)) {
+        return false;
     }
-    return rc;
+    w->lost = true;
+    w->zeros = w->ended = w->torn = w->in_record = false;
+    buf_clear(&w->record);
+    if (w->batches != NULL) {
+        *w->batches = (struct batches) {.skipped = true, .number = w->batches->number};
+    }
+    return true;
 }
 
-/* Fills the block from the file; size 0 at its end. */
+/* Fills the block from w->size on, as far as the file goes. Returns 0, or the errno of a read. */
 static int walk_read(struct walk *w, int fd)
 {
-    w->size = 0;
-    while (w->size < BLOCK_SIZE) {
-        ssize_t n = read(fd, w->block + w->size, BLOCK_SIZE - w->size);
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
+    for (ssize_t n = 1; n > 0 && w->size < BLOCK_SIZE; w->size += (size_t) n) {
+        n = durable_read(fd, w->block + w->size, BLOCK_SIZE - w->size, w->offset + w->size);
         if (n < 0) {
+            return errno;
+        }
+    }
+    return 0;
+}
+
+/* Reads and walks the block. A salvage gets the records on both sides of an unreadable part. */
+static int walk_block(struct walk *w, int fd)
+{
+    for (w->size = 0;; w->size += DURABLE_BLOCK_SIZE - (w->size % DURABLE_BLOCK_SIZE)) {
+        struct stat st;
+        const size_t from = w->size;
+        const int number = walk_read(w, fd);
+        int rc = w->size == from ? OK : walk_records(w, walk_find(w, from));
+        while (walk_salvaged(w, rc)) {
+            rc = walk_records(w, walk_find(w, w->at + 1));
+        }
+        if (rc != OK || number == 0) {
+            return rc;
+        }
+        if (number != EIO || fstat(fd, &st) != 0) {
             return FAIL_ADVISE(w->error, ERR_IO,
-                               CAUSE("cannot read %s: %s", w->file, strerror(errno)),
+                               CAUSE("cannot read %s: %s", w->file, strerror(number)),
                                ADVICE("check the disk and the kernel log"));
         }
-        if (n == 0) {
-            break;
+        if (w->offset + w->size >= (uint64_t) st.st_size) {
+            return OK;
         }
-        w->size += (size_t) n;
+        if (!walk_salvaged(w, walk_corrupt(w, w->size, strerror(EIO)))) {
+            return ERR_CORRUPT;
+        }
     }
-    return OK;
 }
 
 /* Notes in the version how the file ends. */
@@ -479,11 +498,7 @@ static int walk_file(const char *file, struct leveldb_version *version, struct b
         goto out;
     }
     for (;;) {
-        rc = walk_read(w, fd);
-        if (rc != OK || w->size == 0) {
-            break;
-        }
-        rc = walk_block(w);
+        rc = walk_block(w, fd);
         if (rc != OK || w->size < BLOCK_SIZE) {
             break;
         }
@@ -519,14 +534,15 @@ static int read_current(const char *path, char ret_file[PATH_SIZE], struct error
     char file[PATH_SIZE];
     file_path(file, path, "CURRENT");
     char text[NAME_SIZE] = "";
-    size_t size = 0;
-    FILE *f = fopen(file, "re");
-    if (f == NULL && errno != ENOENT) { /* a lack of descriptors or of rights is no damage */
+    const int fd = open(file, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 && errno != ENOENT) { /* a lack of descriptors or of rights is no damage */
         return STORE_FAIL_ERRNO(error, ERR_IO, errno, "cannot read %s: %s", file, strerror(errno));
     }
-    if (f != NULL) {
-        size = fread(text, 1, sizeof text - 1, f);
-        fclose(f);
+    size_t size = 0;
+    if (fd >= 0) {
+        const ssize_t got = durable_read(fd, text, sizeof text - 1, 0);
+        size = got < 0 ? 0 : (size_t) got;
+        close(fd);
     }
     size_t prefix = strlen("MANIFEST-");
     size_t digits = size > prefix ? strspn(text + prefix, "0123456789") : 0;
@@ -735,13 +751,14 @@ struct leveldb_table *leveldb_version_tables_new(const struct leveldb_version *v
     return tables;
 }
 
-void leveldb_note_damage(const char *path, struct store *owner, const char *text)
+bool leveldb_note_damage(const char *path, struct store *owner, const char *text)
 {
     char line[STORE_ERROR_MAX];
     char file[PATH_SIZE];
     struct leveldb_version v;
     uint64_t number;
     uint64_t offset;
+    bool found = false;
     ERR_IGNORE(leveldb_version_read(path, NULL, &v, NULL)); /* then fewer tables are looked at */
     for (size_t cursor = 0; map_next(&v.tables, &cursor, &number, NULL);) {
         leveldb_path(file, path, number, "ldb");
@@ -749,10 +766,12 @@ void leveldb_note_damage(const char *path, struct store *owner, const char *text
             (void) snprintf(line, sizeof line, "%.800s is damaged at offset %" PRIu64 ": %.150s",
                             file, offset, text);
             store_base_note(owner, line);
+            found = true;
             break;
         }
     }
     leveldb_version_release(&v);
+    return found;
 }
 
 /* ---- scrubbing ---- */

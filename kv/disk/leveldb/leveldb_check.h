@@ -127,8 +127,8 @@ MUST_USE int leveldb_check(const char *path, struct error *error);
 
 /* LevelDB does not say in which table a checksum differs. This reads the tables at `path`, also of
  * an open database. If one is damaged, store_last_error of the owner gets file, offset and `text`.
- */
-void leveldb_note_damage(const char *path, struct store *owner, const char *text);
+ * Returns whether one is. */
+bool leveldb_note_damage(const char *path, struct store *owner, const char *text);
 
 /* A pass of store_scrub. All zero: at its beginning. */
 struct leveldb_scrub {

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/durable.h"
 #include "base/enc.h"
 #include "base/hash/crc32c.h"
 #include "base/mem.h"
@@ -91,7 +92,7 @@ static int read_at(const struct leveldb_file *f, uint64_t offset, size_t size, u
         memcpy(ret_bytes, f->image + offset, size);
         return OK;
     }
-    ssize_t got = pread(f->fd, ret_bytes, size, (off_t) offset);
+    ssize_t got = durable_read(f->fd, ret_bytes, size, offset);
     return got == (ssize_t) size ? OK : got >= 0 || errno == EIO ? ERR_CORRUPT : ERR_IO;
 }
 

@@ -42,6 +42,7 @@ struct logstore {
     char *witness;  /* its path; NULL: there is none, and the next two mean nothing */
     int witness_fd;
     uint32_t witness_seed;
+    bool witness_unreadable;
     bool end_verified; /* See logstore_end_verified. */
 };
 

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/durable.h"
 #include "base/enc.h"
 #include "base/hash/crc32c.h"
 #include "base/mem.h"
@@ -37,6 +38,11 @@ int logstore_tell_witness(struct logstore *s)
     if (s->witness == NULL) {
         return OK;
     }
+    /* The kernel would have to read a bad block before it could change a part of it. */
+    if (s->witness_unreadable && ftruncate(s->witness_fd, 0) != 0) {
+        return failed(s, s->witness);
+    }
+    s->witness_unreadable = false;
     enc_put_u64(bytes + 4, s->at.written);
     enc_put_u64(bytes + 12, s->incarnation);
     enc_put_u64(bytes + 20, s->epoch);
@@ -68,7 +74,9 @@ int logstore_witness(struct logstore *s, const char *path, const struct node_key
         return s->read_only && errno == ENOENT ? OK : explained(s, failed(s, path), error);
     }
     s->witness = xstrdup(path);
-    if (pread(s->witness_fd, bytes, sizeof bytes, 0) != sizeof bytes ||
+    const ssize_t size = durable_read(s->witness_fd, bytes, sizeof bytes, 0);
+    s->witness_unreadable = size < 0 && errno == EIO;
+    if (size != sizeof bytes ||
         enc_get_u32(bytes) != crc32c(s->witness_seed, bytes + 4, sizeof bytes - 4)) {
         return OK;
     }

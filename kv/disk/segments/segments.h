@@ -45,6 +45,7 @@ struct segments_window {
     uint8_t *data;
     uint64_t from;
     uint64_t to;
+    bool unreadable; /* The window is one block that the disk cannot read, and has no data. */
 };
 
 struct segments_options {

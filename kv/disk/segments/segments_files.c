@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/durable.h"
 #include "base/enc.h"
 #include "base/version.h"
 #include "kv/disk/direct_io.h"
@@ -92,13 +93,14 @@ int segments_read_marker(struct segments *g)
     uint8_t marker[SECTOR_SIZE] = {0};
     int fd = openat(store_dir_fd(g->dir), SEGMENTS_MARKER, O_RDONLY | O_CLOEXEC);
     (void) posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* else the cache is read */
-    ssize_t size = fd < 0 ? -1 : read(fd, marker, sizeof marker);
+    ssize_t size = fd < 0 ? -1 : durable_read(fd, marker, sizeof marker, 0);
+    const bool unreadable = fd >= 0 && size < 0 && errno == EIO;
     int rc = size < 0 ? segments_name_failed(g, "read", SEGMENTS_MARKER) : OK;
     if (fd >= 0) {
         close(fd);
     }
     if (rc != OK) {
-        return rc;
+        return unreadable ? ERR_CORRUPT : rc;
     }
     g->id = enc_get_u32(marker + 16);
     g->file_sectors = enc_get_u32(marker + 20);

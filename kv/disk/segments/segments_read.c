@@ -31,6 +31,7 @@ struct sector {
     const uint8_t *bytes; /* all of it, in the window */
 };
 
+static const char missing[] = "is missing";
 static const char misplaced[] = "belongs elsewhere";
 static const char lost[] = "has lost what was written to it";
 
@@ -67,6 +68,10 @@ static int window_move(const struct segments *g, struct segments_window *w, uint
     ssize_t size = fd < 0 ? -1
                           : direct_io_read(fd, w->data, (to - from) * SECTOR_SIZE,
                                            from % g->file_sectors * SECTOR_SIZE);
+    w->unreadable = fd >= 0 && size < 0 && errno == EIO;
+    if (w->unreadable) {
+        size = BLOCK_SIZE;
+    }
     int rc = size < 0 && errno != ENOENT ? segment_failed(g, "read", file) : OK;
     if (fd >= 0) {
         close(fd);
@@ -81,8 +86,9 @@ static int sector_get(const struct segments *g, struct segments_window *w, uint6
                       uint64_t to, struct sector *ret_sector)
 {
     int rc = position >= w->from && position < w->to ? OK : window_move(g, w, position, to);
-    *ret_sector = (struct sector){.flaw = "is missing"};
-    if (rc != OK || position >= w->to) {
+    *ret_sector =
+        (struct sector) {.flaw = w->unreadable ? "cannot be read (Input/output error)" : missing};
+    if (rc != OK || w->unreadable || position >= w->to) {
         return rc;
     }
     const uint8_t *bytes = w->data + (position - w->from) * SECTOR_SIZE;
@@ -285,7 +291,7 @@ static int find_record(struct segments *g, struct segments_window *w)
             (void) damaged(g, g->end, sector.flaw != NULL ? sector.flaw : lost);
             g->file_sound = g->end / g->file_sectors + 1;
         }
-        if (sector.bytes == NULL) { /* the file ends here */
+        if (sector.flaw == missing) { /* the file ends here */
             g->end += g->file_sectors - 1 - g->end % g->file_sectors;
         }
     }
@@ -341,7 +347,7 @@ static int scan_rest(struct segments *g, struct segments_window *w)
         } else if (sector.record == g->end) {
             g->attempt = (uint32_t) u64_max(g->attempt, sector.attempt + 1);
         }
-        if (sector.bytes == NULL) { /* the file ends here */
+        if (sector.flaw == missing) { /* the file ends here */
             position += g->file_sectors - 1 - position % g->file_sectors;
         }
     }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/durable.h"
 #include "base/enc.h"
 #include "base/hash/crc32c.h"
 #include "base/mem.h"
@@ -279,17 +280,17 @@ static int read_span(struct value_reader *r, struct span span, const uint8_t **r
     for (size_t done = 0; done < lead + span.size;) {
         const uint64_t at = span.offset - lead + done;
         const ssize_t got = span.uncached ? direct_io_read(r->fd, r->buffer + done, size - done, at)
-                                          : pread(r->fd, r->buffer + done, size - done, (off_t) at);
+                                          : durable_read(r->fd, r->buffer + done, size - done, at);
         if (got == 0) {
             return damaged(r, at, "the file is truncated", error);
         }
-        if (got < 0 && (errno == EIO || errno == EBADMSG)) {
+        if (got < 0 && errno == EIO) {
             return damaged(r, at, strerror(errno), error);
         }
-        if (got < 0 && errno != EINTR) {
+        if (got < 0) {
             return call_failed(r->dir, r->file, "read", error);
         }
-        done += got < 0 ? 0 : (size_t) got;
+        done += (size_t) got;
     }
     return OK;
 }
