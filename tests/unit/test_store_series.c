@@ -91,11 +91,13 @@ TEST(test_store_series_rows_in_order_are_never_rewritten)
 TEST(test_store_series_huge_batch_does_not_fill_one_write_buffer)
 {
     test_store_open(t, true);
-    write_rows(0, 200, true);
+    /* Closing drops the work that LevelDB's thread has not begun. These rows need a third write
+     * buffer, so the write waits until the first one is a table. */
+    write_rows(0, 800, true);
     test_store_close(t);
     assert_true(diary_says("series/LOG", "Level-0 table"));
     test_store_open(t, false);
-    for (uint32_t n = 0; n < 200; n++) {
+    for (uint32_t n = 0; n < 800; n++) {
         assert_ok(test_store_get(t, row(n)));
     }
 }
