@@ -11,8 +11,9 @@ LESSONS := $(wildcard docs/learn/lessons/*.lesson)
 # The playground's engines: one WebAssembly module, and one for each rule that a lesson may break.
 WASM := build/wasm
 WASM_PACKAGES := clang lld wasi-libc libclang-rt-dev-wasm32
-WASM_FLAGS := --target=wasm32-wasi -std=c11 -D_GNU_SOURCE -I. -Oz
-WASM_LINK := --target=wasm32-wasi -mexec-model=reactor -Wl,--strip-all,--stack-first,-z,stack-size=262144
+WASM_TARGET = $(shell cat $(WASM)/target 2>/dev/null)
+WASM_FLAGS = $(WASM_TARGET) -std=c11 -D_GNU_SOURCE -I. -Oz
+WASM_LINK = $(WASM_TARGET) -mexec-model=reactor -Wl,--strip-all,--stack-first,-z,stack-size=262144
 WASM_SRC := $(filter-out base/diag_stderr.c base/durable.c,$(SRC_base)) $(SRC_consensus) $(OWN_SRC) \
             $(addprefix lab/support/,entries.c own_engine.c test_cluster.c test_cluster_check.c test_engine.c) \
             $(addprefix lab/play/play,.c _client.c _command.c _cost.c _frame.c _mutant.c _script.c \
@@ -42,13 +43,27 @@ $(GEN)/play/lessons.json: scripts/lib/lessons.py docs/learn/from-paxos-to-raft.m
 	@mkdir -p $(@D)
 	@python3 $< > $@
 
-$(WASM)/flags: FORCE
+# Holds the first target and sysroot with which a program links. Versions of clang differ in the
+# name of the target, and distributions in the place of wasi-libc.
+WASM_SYSROOTS := /usr/wasm32-wasi /usr/share/wasi-sysroot
+$(WASM)/target: FORCE
 	@mkdir -p $(@D)
-	@echo '$(WASM_CC) $(WASM_FLAGS)' 2>/dev/null | cmp -s - $@ || { \
-	  echo 'int main(void) { return 0; }' | $(WASM_CC) $(WASM_FLAGS) -include stdio.h -x c -o $@.wasm - || { \
-	    echo '$(WASM_CC) cannot build WebAssembly. Choose another clang with WASM_CC=, or run: scripts/install-deps $(WASM_PACKAGES)' >&2; \
-	    exit 1; }; \
-	  echo '$(WASM_CC) $(WASM_FLAGS)' > $@; }
+	@for target in wasm32-wasip1 wasm32-wasi; do \
+	  for sysroot in '' $(addprefix --sysroot=,$(wildcard $(WASM_SYSROOTS))); do \
+	    flags="--target=$$target $$sysroot"; \
+	    echo "with $$flags" >&2; \
+	    if echo 'int main(void) { return 0; }' | $(WASM_CC) $$flags -include stdio.h -x c -o $@.wasm -; then \
+	      $(call write_if_changed,echo $$flags); \
+	      exit; \
+	    fi; \
+	  done; \
+	done 2>$@.log; \
+	cat $@.log >&2; \
+	echo '$(WASM_CC) cannot build WebAssembly. Choose another clang with WASM_CC=, or run: scripts/install-deps $(WASM_PACKAGES)' >&2; \
+	exit 1
+
+$(WASM)/flags: $(WASM)/target FORCE
+	@$(call write_if_changed,echo '$(WASM_CC) $(WASM_FLAGS)')
 
 # -Wconversion is for the 64 bits of the server.
 $(WASM)/obj/%.o: %.c $(WASM)/flags
