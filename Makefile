@@ -8,6 +8,11 @@
 #
 # Sources are found by wildcard: a new .c file, .proto file, test or fuzz target needs no edit here.
 
+# This comes first, because the make of a Mac is too old for the rest. Windows may have no uname.
+ifneq ($(or $(shell uname -s 2>/dev/null),$(filter Windows_NT,$(OS)),Linux),Linux)
+$(error Synod needs Linux, so use WSL 2 on Windows or a Linux VM on a Mac, as docs/guide/install.md describes)
+endif
+
 # The settings of this checkout. `make dev` writes WERROR=-Werror there.
 -include local.mk
 
@@ -119,7 +124,7 @@ help:
 	@echo 'make cluster-down       stop it'
 	@echo 'make compare TRIALS=$(TRIALS) NODES=3|5 REAL=1 (processes, also with STORE=leveldb) CLASSIC=1 (no extensions) ALL=1 (every script)'
 	@echo 'make figures            reproduce published experiments: build/figures.html'
-	@echo 'make bench [ALL=1]      benchmark against etcd: about 20 minutes; ALL=1 adds rounds, rows and curves'
+	@echo 'make bench [ALL=1]      benchmark against etcd; ALL=1 adds rounds, rows and curves'
 	@echo 'make bench BASE=COMMIT  also measure that commit, and name the rows that became worse'
 	@echo 'make contract           list the rules that ENGINE=$(or $(ENGINE),template) breaks; for copies of lab/engines/template.c'
 	@echo
@@ -138,7 +143,8 @@ help:
 	@echo 'make test-release       run the long tests, the clients and the pages'
 	@echo 'make test-clients       test with etcdctl, client libraries and Kubernetes; lists missing tools'
 	@echo 'make test-pages         test the browser pages at 1400 and 390 pixels; installs Chromium'
-	@echo 'make test-new-libraries run the network and API unit tests with the newest nghttp2 and libuv'
+	@echo 'make test-new-debian    run the commands of the README in a clean Debian testing; needs root or sudo'
+	@echo 'make test-new-libraries run only the quick tests in that system'
 	@echo 'make asan-test          run the C, simulator, process and fuzz tests under ASan and UBSan'
 	@echo 'make asan-quick         run the part of those that CI runs: unit tests, the fuzz corpus and some real nodes'
 	@echo 'make tsan-test          run the multithreaded tests under ThreadSanitizer'
@@ -146,7 +152,7 @@ help:
 	@echo 'make plain-mutants      check that plain fault scripts find the textbook bugs'
 	@echo 'make fuzz               run each fuzz target, or TARGETS="json pb", for SECONDS=20 of CPU time'
 	@echo 'make memory-mix         load and disturb three nodes with 128 MiB for some minutes; FRESH_SEED=N repeats a run'
-	@echo 'make portability        compile everything with newer compilers, for musl and for arm64'
+	@echo 'make portability        compile everything for musl and for arm64'
 	@echo
 	@echo 'For contributors:'
 	@echo 'make dev                install the packages, and treat warnings as errors in this checkout'

@@ -65,8 +65,9 @@ run_by = $(sort $(patsubst %.c,$(OUT)/%,$(filter tests/%.c,$1)) $(if $(filter la
 CHOSEN := $(if $(filter command line,$(origin T)),$(foreach word,$(T),$(call quoted,$(word))))
 
 # Listing the tests needs bash, so the packages must be there before make expands the recipe.
+# Chart.js comes with them, so that the reports of this synod-sim have their charts.
 test-deps:
-	@scripts/install-deps $(if $(CHOSEN),,--only test)
+	@scripts/install-deps $(if $(CHOSEN),,--only test$(COMMA)Chart.js)
 
 test: test-deps
 ifeq ($(CHOSEN),)
@@ -77,17 +78,18 @@ else
 	@scripts/run-tests --build $(BUILD) $(CHOSEN)
 endif
 
-NETWORK_TESTS = $(shell grep -lE '"(net/|kv/(api|client|server)/|tests/support/test_(api|grpc|transport))|<uv\.h' tests/unit/test_*.c)
-test-new-libraries: test-deps
-	@$(SUBMAKE) -s $(BIN)/synod $(call run_by,$(NETWORK_TESTS))
-	@SYNOD=$(BIN)/synod scripts/with-new-libraries scripts/run-tests --build $(BUILD) $(NETWORK_TESTS)
+# The README's commands in a clean Debian testing, which has the newest compilers and libraries.
+.PHONY: test-new-debian
+test-new-debian test-new-libraries:
+	@scripts/install-deps --only bash debootstrap debian-archive-keyring
+	@scripts/new-debian $(if $(filter test-new-libraries,$@),test)
 
 # What CI has no time for. A pass with other settings, or in a dry run, does not count for a later run.
 # The parts that search come first: they are the likeliest to call for a fix, which restarts all parts.
 RELEASE_PARTS := fresh-seeds fresh-search memory-mix fuzz mutants plain-mutants check-doc-figures tsan-test \
-                 test-release test-new-libraries portability
+                 test-release test-new-debian portability
 release-check: export ALLOWED_SKIPS := tests/allowed-skips
-release-check: export SETTINGS = $(filter-out -j% --jobserver% -- PART=%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS)
+release-check: export SETTINGS = $(filter-out -j% --jobserver% -- PART=%,$(MAKEFLAGS)) $(BUILD),$(SEEDS),$(SECONDS),$(TARGETS),$(DEBIAN_SUITE),$(DEBIAN_KEEP)
 release-check:
 	@scripts/install-deps clang libclang-rt-dev fish strace valgrind zsh
 	@+scripts/release-check $(or $(call typed,PART),$(RELEASE_PARTS))

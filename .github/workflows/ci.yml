@@ -5,6 +5,7 @@ on:
   pull_request:
   schedule:
     - cron: '17 3 * * 0'
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -16,10 +17,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # A commit gets .ci/run. Once a week, each part of `make release-check` gets a job.
+        # A commit gets .ci/run. Once a week, and when started by hand, each part of `make release-check` gets a job.
         part: >-
-          ${{ fromJSON(github.event_name == 'schedule' && '["fresh-seeds", "fresh-search", "memory-mix", "fuzz", "mutants",
-          "plain-mutants", "check-doc-figures", "tsan-test", "test-release", "test-new-libraries", "portability"]' || '["ci"]') }}
+          ${{ fromJSON((github.event_name == 'workflow_dispatch' || github.event_name == 'schedule') &&
+          '["fresh-seeds", "fresh-search", "memory-mix", "fuzz", "mutants",
+          "plain-mutants", "check-doc-figures", "tsan-test", "test-release", "test-new-debian", "portability"]' || '["ci"]') }}
     # The packages and instruction counts are those of Debian 12. The tests create namespaces, mounts and loop
     # devices, and need an init process that reaps orphans.
     container:

@@ -89,3 +89,63 @@ def test_a_real_comparison_keeps_the_simulated_page_and_publishes_its_data(tmp_p
     assert (done.returncode == 0) == (status == 0), done
     names = "compare.html", "compare-real.html", "compare.json", "compare.csv"
     assert [(tmp_path / name).read_text() for name in names] == ["simulated", "real", "real", "real"]
+
+
+def imitate(folder, **programs):
+    """Writes shell scripts with these names, and returns a PATH that finds them first."""
+    for name, text in programs.items():
+        (folder / name).write_text(f"#!/bin/sh\n{text}\n")
+        (folder / name).chmod(0o755)
+    return f"{folder}:{os.environ['PATH']}"
+
+
+@pytest.mark.parametrize(("uname", "os_name"), [("Darwin", ""), ("MINGW64_NT-10.0", "Windows_NT"), ("", "Windows_NT")])
+def test_another_system_is_told_what_to_do(tmp_path, uname, os_name):
+    done = run("make", "help", PATH=imitate(tmp_path, uname=f"echo {uname}"), OS=os_name)
+    (sentence,) = (done.stdout + done.stderr).splitlines()
+    assert done.returncode != 0 and "needs Linux" in sentence and "docs/guide/install.md" in sentence
+
+
+def test_the_playground_finds_its_target_and_sysroot(tmp_path):
+    def probe(accepted):
+        path = imitate(tmp_path, clang=f'case "$*" in {accepted}" -include"*) ;; *) echo no libc >&2; false; esac')
+        return run("make", f"WASM={tmp_path}", f"WASM_SYSROOTS=/nowhere /usr {tmp_path}", tmp_path / "flags", PATH=path)
+
+    for target in "wasm32-wasip1", "wasm32-wasi":
+        for flags in f"--target={target}", f"--target={target} --sysroot={tmp_path}":
+            assert probe(f'"{flags}"').stderr == ""
+            assert (tmp_path / "flags").read_text().startswith(f"clang {flags} -std")
+    probe("*")
+    assert (tmp_path / "flags").read_text().startswith("clang --target=wasm32-wasip1 -std")
+    done = probe("nothing")
+    assert done.returncode != 0 and "no libc" in done.stderr and "WASM_CC=" in done.stderr
+
+
+def test_make_test_installs_chart_js_and_a_later_build_picks_it_up(tmp_path):
+    assert "Chart.js" in run("make", "-n", "test-deps").stdout
+    library, embedded = tmp_path / "chart.js", tmp_path / "gen/embed/chart_library.c"
+    command = ["make", f"OUT={tmp_path}", f"CHART_JS={library}", embedded]
+    run(*command).check_returncode()
+    library.write_text("A")
+    os.utime(library, (1, 1))  # A package brings files with old dates.
+    run(*command).check_returncode()
+    assert r'"\101"' in embedded.read_text()
+
+
+@pytest.mark.parametrize(
+    ("failing", "status", "last_line"),
+    [
+        ("nothing", 0, "2 passed, 0 failed"),
+        (" true", 0, "skipped, because a new system needs root"),
+        ("debootstrap", 0, "skipped, because Debian testing cannot be installed"),
+        ("apt-get install", 0, "skipped, because Debian testing cannot be installed"),
+        ("make test", 1, "1 passed, 1 failed"),
+    ],
+)
+def test_new_debian_is_skipped_only_without_a_system(tmp_path, failing, status, last_line):
+    run("cp", "--parents", "scripts/new-debian", "scripts/skip-part", tmp_path).check_returncode()
+    unshare = f'case "$*" in *"{failing}"*) false ;; *"tar -x"* | *"cat >"*) cat >/dev/null; esac'
+    path = imitate(tmp_path, id="echo 0", git="", cp="", debootstrap="", unshare=unshare)
+    done = run("scripts/new-debian", "test", "compare", cwd=tmp_path, PATH=path, TMPDIR=tmp_path)
+    assert done.returncode == status and done.stdout.splitlines()[-1].startswith(last_line), done
+    assert not list(tmp_path.glob("synod-debian.*"))
