@@ -6,9 +6,9 @@
  *
  * Slots up to learn_to are chosen, somebody said so with its promise; they are asked for, not
  * proposed. From there to the barrier each slot gets the value that phase 1 found, or a no-op (P8);
- * new proposals go behind. Up to inflight_max slots, and as many bytes as the links to a quorum
- * take, are undecided at a time. accept_queue.c gets the accepts to the peers. The leader's own
- * accept is written like anybody's and counted when its message to itself comes back (P14).
+ * new proposals go behind. Up to engine_open_values_max slots, and as many bytes as the links to a
+ * quorum take, are undecided at a time. accept_queue.c gets the accepts to the peers. The leader's
+ * own accept is written like anybody's and counted when its message to itself comes back (P14).
  */
 #include <stdlib.h>
 
@@ -159,7 +159,7 @@ bool mp_lead_room(const struct multipaxos *mp)
 {
     const struct mp_leader *lead = &mp->lead;
     return mp->role == ROLE_LEADER && lead->next > lead->barrier && !overtaken(mp) &&
-           lead->next - lead->first < mp->e.options.inflight_max &&
+           lead->next - lead->first < engine_open_values_max(&mp->e) &&
            log_has_room(mp->e.log, lead->next) && engine_window_open(&mp->e, lead->bytes);
 }
 

@@ -24,8 +24,6 @@
 enum {
     /* ctx of a vote request: stand although the leader lives, because it asked (thesis 4.2.3). */
     RAFT_CAMPAIGN_TRANSFER = 1,
-    /* Uncommitted values a leader takes on, in units of inflight_max. */
-    RAFT_UNCOMMITTED_FACTOR = 4,
     /* What an entry counts in a message beside its payload. */
     RAFT_ENTRY_OVERHEAD = 64,
 };

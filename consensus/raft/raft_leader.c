@@ -61,7 +61,7 @@ void raft_become_leader(struct raft *r)
 bool raft_can_propose(const struct raft *r)
 {
     const struct log *log = r->base.log;
-    uint64_t uncommitted_max = (uint64_t) r->base.options.inflight_max * RAFT_UNCOMMITTED_FACTOR;
+    uint64_t uncommitted_max = engine_open_values_max(&r->base);
     return r->role == ROLE_LEADER && r->transfer_to == 0 &&
            log_last(log) - log_commit(log) < uncommitted_max &&
            log_has_room(log, log_last(log) + 1) &&

@@ -247,7 +247,8 @@
       "maximum size of the entries in one message to a peer")                                      \
     N(limits, inflight_max, CONFIG_COUNT, 1, 65536, DEFAULT_INFLIGHT, AT_START,                    \
       TO(replica.consensus.inflight_max),                                                          \
-      "maximum unacknowledged messages to a peer, or slots in flight")                             \
+      "maximum unacknowledged messages to a peer, and open slots of a Basic Paxos node; a "        \
+      "leader may have four times as many open slots")                                             \
     N(limits, reads_max, CONFIG_COUNT, 1, 1000000, DEFAULT_READS, AT_START,                        \
       TO(replica.consensus.reads_max), "maximum reads waiting for their read point")               \
     N(limits, frame_bytes_max, CONFIG_SIZE, 4 * CONFIG_MIB, CONFIG_GIB, 8 * CONFIG_MIB, AT_START,  \

@@ -160,3 +160,18 @@ TEST(test_returning_follower_catches_up_after_the_first_heartbeat)
     test_cluster_start_node(t, away);
     assert_true(applied_within(ELECTION_US, 9, 3));
 }
+
+TEST(test_leader_holds_four_open_values_for_each_message_in_flight)
+{
+    choose(engine, 3, 1);
+    o.consensus.inflight_max = 3;
+    make();
+    test_cluster_start(t);
+    assert_ok(submit(1));
+    assert_true(applied(1, 3));
+    for (uint64_t command = 2; command <= 13; command++) {
+        assert_ok(propose(leader(), command));
+    }
+    assert_int_equal(propose(leader(), 14), ERR_BUSY);
+    assert_true(applied(13, 3));
+}
