@@ -253,9 +253,16 @@ static int finish_compare(const struct comparison *c, const struct cmd_args *arg
     if (terminal && !cmd_given(args, "quiet") && c->wrong + c->skipped == 0 && !c->stopped) {
         return result; /* The summary has said that all runs passed. */
     }
-    (void) printf("%u of %u cells as expected", cells - c->skipped - c->wrong, cells);
-    if (c->skipped > 0) {
-        (void) printf(", %u skipped", c->skipped);
+    uint32_t runs = cells * c->options->run.trials;
+    uint32_t skipped = 0;
+    uint32_t wrong = 0;
+    for (uint32_t i = 0; i < cells; i++) {
+        skipped += c->cells[i].skipped;
+        wrong += c->cells[i].wrong;
+    }
+    (void) printf("%u of %u run%s as expected", runs - skipped - wrong, runs, runs == 1 ? "" : "s");
+    if (skipped > 0) {
+        (void) printf(", %u skipped", skipped);
     }
     (void) printf("%s\n", c->stopped            ? "; interrupted"
                           : c->skipped == cells ? "; nothing was run"

@@ -90,6 +90,7 @@ static void execute(void *ctx, struct run_result *ret)
     if (r->measured != NULL) {
         hooks.calls = &record.calls;
         hooks.probes = &record.probes;
+        hooks.faults = &record.faults;
     }
     buf_init(&r->line, TEXT_MAX);
     if (r->trace->file != NULL) {
@@ -158,8 +159,8 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
         err = print_scenario(&scenario, error);
         goto out;
     }
-    if (target->path != NULL && (scenario.steps_count > 0 || scenario.probes == SWITCH_ON) &&
-        !cmd_given(args, "quiet")) {
+    bool has_downtime = scenario.steps_count > 0 || probed_scenario(&scenario).probes == SWITCH_ON;
+    if (target->path != NULL && has_downtime && !cmd_given(args, "quiet")) {
         r->measured = pool_slots(1, sizeof *r->measured);
     }
     if (r->real != NULL) {

@@ -340,9 +340,6 @@ int cmd_target_scenario(const struct cmd_target *target, struct scenario *ret_sc
     if (err == OK && !target->real && sim_refusal(&s) != NULL) {
         err = cmd_wrong(error, "%s", sim_refusal(&s));
     } else if (err == OK && s.engine == &etcd_engine) {
-        if (scenario_available_us(&s) != 0) {
-            (void) fputs("note: `expect available` is not checked on etcd\n", stderr);
-        }
         etcd_drop_expectations(&s);
     }
     if (err != OK) {

@@ -11,6 +11,7 @@
 #include "lab/cmd/report.h"
 #include "lab/run/measure.h"
 #include "lab/scenario/roles.h"
+#include "lab/scenario/scenario_version.h"
 #include "lab/sim/sim.h"
 
 enum { NAME_WIDTH = 46, VALUE_WIDTH = 13, WRAP_COLUMN = 58 };
@@ -45,6 +46,12 @@ static void print_clients(const struct run_result *r, FILE *out)
                    "  clients    %" PRIu64 " calls: %" PRIu64 " answered, %" PRIu64
                    " refused, %" PRIu64 " with unknown outcome\n",
                    answered + refused + unknown, answered, refused, unknown);
+    if (r->counts[COUNT_MISSED] > 0) {
+        (void) fprintf(out,
+                       "             %" PRIu64 " more of the `rate` were never sent, because no "
+                       "client was free\n",
+                       r->counts[COUNT_MISSED]);
+    }
 }
 
 static void print_broken(const struct run_result *r, FILE *out)
@@ -152,8 +159,8 @@ static void print_downtime(const struct story *story, const struct run_result *r
     if (has_probes(story)) {
         explain_downtime(story, r, out);
     }
-    if (s->steps_count > 0 && s->steps[0].at_us < scenario_warm_up_us(s)) {
-        report_time(scenario_warm_up_us(s), total);
+    if (story->measured->step_in_warm_up) {
+        report_time(story->measured->warm_up_us, total);
         (void) fprintf(out, "             %s out the warm-up, which ends at %s\n",
                        has_probes(story) && !pause_is_judged(story, r) ? "both times leave"
                                                                        : "this leaves",
@@ -271,7 +278,11 @@ static const char *summary(const struct scenario *s, const struct run_result *r)
 {
     enum run_outcome outcome = run_outcome(r);
     if (run_as_expected(s, r)) {
-        return r->red ? "red, as it should be" : "every check passed";
+        if (r->red) {
+            return "red, as it should be";
+        }
+        return r->unchecked[0] != '\0' ? "safe, but an expectation was not checked"
+                                       : "every check passed";
     }
     if (s->expect_red && (outcome == OUTCOME_GREEN || r->red)) {
         return "it was expected to violate a property";
@@ -292,17 +303,23 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
     cmd_target_name(story->target, name);
     report_time(r->virtual_us, took);
     if (story->quiet && good) {
-        (void) fprintf(out, "green  %s  trace %016" PRIx64 "%s%s\n", name, r->trace_hash,
-                       r->red ? "  red as expected: " : "", r->red ? r->property : "");
+        (void) fprintf(out, "green  %s  trace %016" PRIx64 "%s%s%s%s\n", name, r->trace_hash,
+                       r->red ? "  red as expected: " : "", r->red ? r->property : "",
+                       r->unchecked[0] != '\0' ? "  not checked: " : "", r->unchecked);
         return;
     }
-    (void) fprintf(out, "%s  %s  %u node%s of %s, %s of %s time: %s\n", verdict, name, s->nodes,
-                   s->nodes == 1 ? "" : "s", engine_name(s->engine), took,
+    uint32_t members = scenario_founders(s);
+    (void) fprintf(out, "%s  %s  %u node%s of %s, %s%s of %s time: %s\n", verdict, name, members,
+                   members == 1 ? "" : "s", engine_name(s->engine),
+                   story->target->path != NULL ? scenario_rules(s)->label : "", took,
                    story->real ? "real" : "virtual", summary(s, r));
     if (r->red) {
         print_red(story, r, out);
     } else if (run_is_void(r)) {
         (void) fprintf(out, "  missed     %s\n", r->unmet);
+    }
+    if (r->unchecked[0] != '\0') {
+        (void) fprintf(out, "  unchecked  %s\n", r->unchecked);
     }
     print_clients(r, out);
     if (scenario_coordinates(s)) {

@@ -5,6 +5,7 @@
 #include "lab/compare/compare.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -74,10 +75,6 @@ static void run(const void *input, struct outcome *o)
     } else {
         compare_trial_sim(&scenario, m);
     }
-    if (i->options->classic && m->outcome == OUTCOME_MISSED && !scenario.expect_red) {
-        m->outcome = m->undecided ? OUTCOME_UNDECIDED : OUTCOME_GREEN;
-        m->property[0] = '\0';
-    }
     /* Such a trial has nothing to compare, except that an outage is a classic engine's result. */
     if (m->outcome == OUTCOME_GREEN && m->unanswered && !i->options->classic) {
         m->outcome = OUTCOME_VOID;
@@ -126,6 +123,30 @@ static void count_trial(struct compare_cell *cell, const struct measured *m)
     if (m->missing && cell->first_missing == NULL) {
         cell->first_missing = m;
     }
+    if (m->unchecked[0] != '\0') {
+        cell->unchecked = m->unchecked;
+    }
+    if (outcome_is_measured(m->outcome) && !isnan(m->values[MEASURE_UNSENT])) {
+        cell->unsent += m->values[MEASURE_UNSENT];
+        cell->offered += m->values[MEASURE_UNSENT] + m->values[MEASURE_OK] +
+                         m->values[MEASURE_FAILED] + m->values[MEASURE_UNKNOWN];
+    }
+}
+
+/* A role may fall on a node that is away already, depending on the engine and the seed. Trials that
+ * ended early or missed a step are reported for that, and are left out here. */
+static bool lost_unequally(const struct comparison *c, uint32_t script)
+{
+    uint32_t seen = 0;
+    for (uint32_t e = 0; e < c->options->engines_count; e++) {
+        for (uint32_t i = 0; i < c->options->run.trials; i++) {
+            const struct measured *m = compare_trial(c, compare_cell(c, script, e), i);
+            if ((m->outcome == OUTCOME_GREEN || m->outcome == OUTCOME_MISSED) && !m->missing) {
+                seen |= 1U << m->away_max;
+            }
+        }
+    }
+    return __builtin_popcount(seen) > 1;
 }
 
 static void survey(struct comparison *c, struct compare_cell *cell)
@@ -211,6 +232,7 @@ int compare_run(struct comparison *c, const struct compare_options *o, struct bu
     c->stopped = err == ERR_CANCELED;
     for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
         survey(c, &c->cells[i]);
+        c->cells[i].unequal = lost_unequally(c, i / o->engines_count);
         c->wrong += c->cells[i].wrong > 0 ? 1 : 0;
         c->voids += c->cells[i].wrong > 0 && c->cells[i].wrong == c->cells[i].voids ? 1 : 0;
         c->skipped += c->cells[i].count + c->cells[i].broken == 0 ? 1 : 0;

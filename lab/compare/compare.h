@@ -56,6 +56,9 @@ struct compare_cell {
     uint32_t estimated, probed, stranded; /* trials of which struct measured says so */
     uint32_t voids; /* trials that missed a `require` line; they are wrong, too */
     uint32_t missing; /* trials in which something of the script never happened */
+    double offered, unsent; /* the operations of a `rate` in all trials, and those never sent */
+    bool unequal; /* The script's trials, on all engines, lost different numbers of nodes. */
+    const char *unchecked; /* the `expect` lines that a trial has skipped; NULL: none */
     const char *why_skipped;
     const struct measured *first_missing;
     const struct measured *first_wrong; /* NULL: none; the first of the gravest kind */
@@ -87,6 +90,12 @@ const struct measured *compare_trial(const struct comparison *c, const struct co
 
 /* Returns the mean of the trials, or NAN if one of them has no value. */
 double compare_mean(const struct comparison *c, const struct compare_cell *cell, uint32_t measure);
+
+/* Returns whether the clients left out enough of their `rate` to change a p99. */
+static inline bool compare_lacks_clients(const struct compare_cell *cell)
+{
+    return 100 * cell->unsent > cell->offered;
+}
 
 /* One trial in this process, in the simulator; seed and engine are those of the scenario. */
 void compare_trial_sim(const struct scenario *scenario, struct measured *ret_measured);

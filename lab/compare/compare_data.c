@@ -174,6 +174,7 @@ static void put_cell(struct json *j, const struct comparison *c, const struct co
     json_u64(j, "missing", cell->missing);     /* trials in which a step never happened */
     json_u64(j, "void", cell->voids);          /* trials that missed a `require` line */
     json_u64(j, "missed", cell->missed);       /* red trials that only missed an `expect` line */
+    json_u64(j, "wrong", cell->wrong);         /* trials that were not as the script expects */
     json_u64(j, "down_estimated", cell->estimated);
     json_u64(j, "probed", cell->probed);
     json_u64(j, "stranded", cell->stranded);
@@ -230,6 +231,21 @@ static void put_while_serving(struct json *j, const struct comparison *c,
     json_end_object(j);
 }
 
+/* Returns the earliest end of the warm-up in the script's trials, or else the planned one. */
+static uint64_t warm_up_us(const struct comparison *c, uint32_t script)
+{
+    uint64_t end_us = scenario_warm_up_us(&c->options->scripts[script].scenario);
+    for (uint32_t e = 0; e < c->options->engines_count; e++) {
+        for (uint32_t i = 0; i < c->options->run.trials; i++) {
+            const struct measured *m = compare_trial(c, compare_cell(c, script, e), i);
+            if (outcome_is_measured(m->outcome)) {
+                end_us = u64_min(end_us, m->warm_up_us);
+            }
+        }
+    }
+    return end_us;
+}
+
 static void put_script(struct json *j, const struct comparison *c, uint32_t script)
 {
     const struct compare_options *o = c->options;
@@ -241,7 +257,8 @@ static void put_script(struct json *j, const struct comparison *c, uint32_t scri
     put_text(j, "about", s->scenario.about);
     put_text(j, "fault", compare_fault(&s->scenario));
     json_u64(j, "nodes", s->scenario.nodes);
-    json_u64(j, "warm_up_us", scenario_warm_up_us(&s->scenario));
+    json_u64(j, "members", scenario_founders(&s->scenario));
+    json_u64(j, "warm_up_us", warm_up_us(c, script));
     diagram_script_json(&s->scenario, j);
     if (s->scenario.sites.count > 0) {
         struct table sites;

@@ -281,8 +281,9 @@ static void print_scripts(const struct comparison *c, FILE *out, uint32_t width,
     }
     for (uint32_t s = 0; s < o->scripts_count; s++) {
         const struct scenario *scenario = &o->scripts[s].scenario;
-        (void) fprintf(out, "\n%s: %u nodes, %u %s. %s\n", o->scripts[s].name, scenario->nodes,
-                       o->run.trials, o->run.trials == 1 ? "trial" : "trials", scenario->about);
+        (void) fprintf(out, "\n%s: %u nodes, %u %s. %s\n", o->scripts[s].name,
+                       scenario_founders(scenario), o->run.trials,
+                       o->run.trials == 1 ? "trial" : "trials", scenario->about);
         for (uint32_t e = 0; e < o->engines_count; e++) {
             char verdict[COMPARE_VERDICT_MAX];
             uint8_t tone;

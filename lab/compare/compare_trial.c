@@ -88,7 +88,7 @@ void compare_trial_real(const struct scenario *scenario, const struct compare_op
     }
     /* These measures need a trace or the preloaded library. */
     static const enum measure inner[] = {MEASURE_DETECT, MEASURE_CAMPAIGNS, MEASURE_ROUNDS,
-                                         MEASURE_MESSAGES, MEASURE_SYNCS};
+                                         MEASURE_MESSAGES, MEASURE_SYNCS, MEASURE_CATCH_UP};
     for (size_t i = 0; i < ARRAY_SIZE(inner) && scenario->engine == &etcd_engine; i++) {
         ret_measured->values[inner[i]] = NAN;
     }

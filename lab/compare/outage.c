@@ -272,8 +272,8 @@ static void run(const void *input, struct outcome *outcome)
 }
 
 static const struct measure_of measures[] = {
-    [OUTAGE_DOWN] = {"downtime", UNIT_TIME},
-    [OUTAGE_ELECTIONS] = {"downtime in election time-outs", UNIT_COUNT},
+    [OUTAGE_DOWN] = {"longest gap", UNIT_TIME},
+    [OUTAGE_ELECTIONS] = {"longest gap in election time-outs", UNIT_COUNT},
     [OUTAGE_FIRST] = {"time to first commit", UNIT_TIME},
     [OUTAGE_WRITES] = {"writes a second", UNIT_COUNT},
     [OUTAGE_LEADERS] = {"leader changes a minute", UNIT_COUNT},

@@ -15,7 +15,8 @@
 struct scenario probed_scenario(const struct scenario *s)
 {
     struct scenario probed = *s;
-    if (s->probes == SWITCH_UNSAID && s->steps_count > 0 && !s->expect_red) {
+    bool has_faults = s->steps_count > 0 || s->loss_permyriad > 0 || s->duplicate_permyriad > 0;
+    if (s->probes == SWITCH_UNSAID && has_faults && !s->expect_red) {
         probed.probes = SWITCH_ON;
     }
     return probed;

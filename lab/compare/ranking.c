@@ -90,6 +90,9 @@ struct ranking_obstacle ranking_obstacle(const struct comparison *c,
     if (cell->missing > 0) {
         return (struct ranking_obstacle) {"step missed", "a step never happened"};
     }
+    if (cell->unequal) {
+        return (struct ranking_obstacle) {"unequal", "some runs lost more nodes than others"};
+    }
     return (struct ranking_obstacle) {NULL, NULL};
 }
 
@@ -136,12 +139,8 @@ static void set_interval(struct match *m, const struct situation *s, const struc
 
 static void note_result(struct match *m, const struct situation *s, const struct stats_paired *p)
 {
-    const struct engine_ops *const *engines = m->c->options->engines;
-    bool by_setting = s->kind == SITUATION_SLOW_LEADER &&
-                      engine_has_leader(engines[m->engines[0]]) &&
-                      engine_has_leader(engines[m->engines[1]]);
     struct advice_row *row = &m->rows[m->table->rows - 1];
-    *row = (struct advice_row) {*s, true, {p->mean_a, p->mean_b}, p->shown && !by_setting};
+    *row = (struct advice_row) {*s, {p->mean_a, p->mean_b}, p->shown};
     m->ranking->signs[m->table->rows - 1][m->engines[0]] =
         (int8_t) (advice_wins(row, 1) - advice_wins(row, 0));
     m->judged++;
@@ -207,6 +206,13 @@ static void sum_up(const struct match *m)
     struct buf text;
     buf_init(&text, TEXT_MAX);
     advice_text(m->rows, m->table->rows, m->titles, &text);
+    for (uint32_t i = 0; i < m->table->rows && text.size == 0; i++) {
+        if (advice_wins(&m->rows[i], 0) || advice_wins(&m->rows[i], 1)) {
+            text_add(&text,
+                     "%s and %s differ clearly only in other measures, which --details shows.",
+                     m->titles[0], m->titles[1]);
+        }
+    }
     if (m->judged == 0) {
         text_add(&text, "%s and %s cannot be ranked by these trials.", m->titles[0], m->titles[1]);
     } else if (text.size == 0) {

@@ -15,7 +15,7 @@
 #include "lab/sim/sim.h"
 #include "lab/support/stats.h"
 
-enum { TRIALS = 10, TRIALS_QUICK = 1, PRINTED_MAX = 1 << 20, ERROR_MAX = 512, SAMPLE_US = 50000 };
+enum { TRIALS = 10, TRIALS_QUICK = 1, PRINTED_MAX = 1 << 20, ERROR_MAX = 512 };
 
 /* ---- Scripts ---- */
 
@@ -67,53 +67,17 @@ void script_add(struct experiment *e, struct script_run run, const char *column)
 
 /* ---- Trials ---- */
 
-/* Follows the trace to find SCRIPT_COMPLETED, and passes it on to the record. */
-struct completion {
-    struct record *record;
-    uint64_t sampled_us;
-    uint64_t commits[2]; /* the commit index at the last sample, and at the one before */
-    bool behind[SCENARIO_NODES_MAX + 1];  /* it has started, and has yet to catch up */
-    bool current[SCENARIO_NODES_MAX + 1]; /* it has kept up or caught up since the warm-up */
-    uint64_t last_us; /* when a node last began a configuration or caught up; 0: none has */
-};
-
-static void follow(void *ctx, const struct trace_event *e)
+static double completed_us(const struct record *r)
 {
-    struct completion *c = ctx;
-    record_event(c->record, e);
-    if (e->time_us < c->record->warm_up_us || e->time_us > c->record->scenario->length_us) {
-        return;
-    }
-    if (e->time_us >= c->sampled_us + SAMPLE_US) {
-        c->sampled_us = e->time_us;
-        c->commits[1] = c->commits[0];
-        c->commits[0] = c->record->commits;
-    }
-    if (e->kind == TRACE_START) {
-        c->behind[e->node] = !c->current[e->node];
-    } else if (e->kind == TRACE_BEGIN) {
-        c->last_us = e->time_us;
-    } else if (e->kind == TRACE_APPLY && e->index >= c->commits[1]) {
-        c->last_us = c->behind[e->node] ? e->time_us : c->last_us;
-        c->behind[e->node] = false;
-        c->current[e->node] = true;
-    }
-}
-
-static double completed_us(const struct completion *c)
-{
-    const struct scenario *s = c->record->scenario;
-    bool done = c->last_us != 0;
-    uint64_t from_us = UINT64_MAX;
-    for (uint32_t node = 1; node <= s->nodes; node++) {
-        done = done && !c->behind[node];
-    }
-    for (uint32_t i = 0; i < s->steps_count; i++) {
-        if (s->steps[i].at_us >= c->record->warm_up_us) {
-            from_us = u64_min(from_us, s->steps[i].at_us);
+    uint64_t last_us = r->catch_up.done_us;
+    for (size_t i = 0; i < r->events_count; i++) {
+        if (r->events[i].kind == TRACE_BEGIN) {
+            last_us = u64_max(last_us, r->events[i].time_us);
         }
     }
-    return done && from_us <= c->last_us ? (double) (c->last_us - from_us) : NAN;
+    uint64_t from_us = r->faults.first_step_us;
+    bool done = r->faults.step_measured && r->catch_up.lagging == 0 && from_us <= last_us;
+    return done ? (double) (last_us - from_us) : NAN;
 }
 
 static void take_values(const struct record *r, double *values)
@@ -123,13 +87,14 @@ static void take_values(const struct record *r, double *values)
     memcpy(values, m->values, sizeof m->values);
     memcpy(values + SCRIPT_SITES, m->sites, sizeof m->sites);
     for (uint32_t i = 0; i < u64_min(m->buckets, SCRIPT_RATES_COUNT); i++) {
-        if (i * m->bucket_us >= r->warm_up_us) {
+        if (i * m->bucket_us >= m->warm_up_us) {
             values[SCRIPT_RATES + i] = m->ok[i] * 1e6 / (double) m->bucket_us;
         }
     }
     if (!r->real) {
         uint64_t fetches =
             r->result.length_counts[COUNT_FETCHES] - r->result.warm_counts[COUNT_FETCHES];
+        values[SCRIPT_COMPLETED] = completed_us(r);
         values[SCRIPT_FETCHES] = (double) fetches / m->values[MEASURE_OK];
     }
     free(m);
@@ -140,7 +105,6 @@ static int execute(const struct scenario *s, const struct script_run *run, struc
                    struct buf *error)
 {
     struct record record;
-    struct completion completion = {.record = &record};
     struct run_result *result = &record.result;
     int err = OK;
     record_init(&record, s, run->real);
@@ -154,7 +118,6 @@ static int execute(const struct scenario *s, const struct script_run *run, struc
             (void) fprintf(stderr, "evidence: %s\n", result->evidence);
         }
     } else {
-        hooks.trace = (struct trace_sink) {.emit = follow, .ctx = &completion};
         sim_execute(s, &hooks, result);
     }
     if (result->red) {
@@ -165,7 +128,6 @@ static int execute(const struct scenario *s, const struct script_run *run, struc
         (void) snprintf(o->failure, sizeof o->failure, "the linearizability checker gave up");
     } else if (err == OK) {
         take_values(&record, o->values);
-        o->values[SCRIPT_COMPLETED] = completed_us(&completion);
     }
     record_release(&record);
     return err;

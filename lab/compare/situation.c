@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "lab/support/stats.h"
 
 #define KILLED "Leader is killed"
 #define PICTURE "standard-leader-cut-off"
@@ -25,21 +24,20 @@ static const struct row {
 } ROWS[] = {
     {"standard-no-fault", "No fault", MEASURES, SITUATION_PLAIN, "no fault"},
     {"standard-leader-killed", "Leader killed", MEASURES, SITUATION_PLAIN, "a killed leader"},
-    {PICTURE, "Leader cut off", MEASURES, SITUATION_ELECTION, "a cut-off leader"},
+    {PICTURE, "Leader cut off", MEASURES, SITUATION_PLAIN, "a cut-off leader"},
     {"standard-follower-cut-off", "Follower cut off", MEASURES, SITUATION_PLAIN,
      "a cut-off follower"},
-    {"standard-no-majority", "No majority for 2 s", MEASURES, SITUATION_PLAIN, "a lost majority"},
-    {"standard-slow-node", "Leader 200 ms slower", MEASURES, SITUATION_SLOW_LEADER,
+    {"standard-no-majority", "No majority, 2 s", MEASURES, SITUATION_PLAIN, "a lost majority"},
+    {"standard-slow-node", "Slow leader", MEASURES, SITUATION_PLAIN,
      "a slow leader"},
     {"standard-packet-loss", "5 % packet loss", MEASURES, SITUATION_PLAIN, "packet loss"},
-    {"standard-two-of-five-killed", "2 of 5 nodes killed", MEASURES, SITUATION_PLAIN,
+    {"standard-two-of-five-killed", "2 of 5 killed", MEASURES, SITUATION_PLAIN,
      "2 of 5 killed"},
-    {"standard-two-of-five-cut-off", "2 of 5 nodes cut off", MEASURES, SITUATION_ELECTION,
+    {"standard-two-of-five-cut-off", "2 of 5 cut off", MEASURES, SITUATION_PLAIN,
      "2 of 5 cut off"},
-    {"five-regions-fixed-leader", "5 nodes in 5 regions", MEASURES, SITUATION_PLAIN, "5 regions"},
+    {"five-regions-fixed-leader", "5 regions", MEASURES, SITUATION_PLAIN, "5 regions"},
     {"busy-writers-long", "64 busy writers", MEASURE_THROUGHPUT, SITUATION_BUSY, "64 busy writers"},
-    {"standard-short-timeout", "Cut off, 150 ms timeout", MEASURE_PAUSE, SITUATION_SHORT_TIMEOUT,
-     NULL},
+    {"standard-short-timeout", "Cut off, 150 ms timeout", MEASURE_PAUSE, SITUATION_OTHER, NULL},
     {"standard-at-the-leader", "Clients call the leader", MEASURE_PUT_P50, SITUATION_OTHER, NULL},
     {"no-faults", "No faults", MEASURE_PUT_P50, SITUATION_OTHER, NULL},
     {"no-faults", "No faults", MEASURE_MESSAGES, SITUATION_OTHER, NULL},
@@ -79,8 +77,6 @@ static bool is_wanted(const struct row *row, const struct compare_options *o)
     switch (row->kind) {
     case SITUATION_BUSY:
         return o->run.real;
-    case SITUATION_SHORT_TIMEOUT: /* With fewer trials, there is no advice to qualify. */
-        return o->run.trials >= STATS_PAIRS_MIN;
     case SITUATION_OTHER:
         return !o->brief;
     default:
@@ -131,13 +127,12 @@ const char *situation_title(const struct compare_options *o, const struct compar
                                                                  : script->name;
 }
 
-const char *situation_mark(const struct scenario_step *step)
+const char *situation_mark(const struct fault_span *span)
 {
-    if (step->a == SCENARIO_NODE_LEADER &&
-        (step->kind == STEP_CRASH || step->kind == STEP_ISOLATE)) {
-        return step->kind == STEP_CRASH ? KILLED : "Leader is cut off";
+    if (span->hits_leader && (span->kind == STEP_CRASH || span->kind == STEP_ISOLATE)) {
+        return span->kind == STEP_CRASH ? KILLED : "Leader is cut off";
     }
-    return scenario_step_note(step->kind);
+    return scenario_step_note(span->kind);
 }
 
 /* Writes a situation once for each measure of the advice, and returns how many those are. */

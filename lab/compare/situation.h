@@ -27,15 +27,10 @@ extern const char *const situation_loads[];
 extern const char *const situation_narrow_loads[];
 
 enum situation_kind {
-    SITUATION_PLAIN,    /* The first three kinds are the rows of the standard screen. */
-    SITUATION_ELECTION, /* The pause depends on the election timeout. */
-    /* Engines with a leader differ here only by our setting inflight_max, which is left out of the
-     * marks and the advice. */
-    SITUATION_SLOW_LEADER,
-    SITUATION_BUSY,          /* Throughput means something only on real processes. */
-    SITUATION_SHORT_TIMEOUT, /* This qualifies the advice on SITUATION_ELECTION. */
-    SITUATION_OTHER,         /* This is left out by --situations. */
-    SITUATION_OWN,           /* The user has chosen the script. */
+    SITUATION_PLAIN, /* This is a row of the standard screen. */
+    SITUATION_BUSY,  /* Throughput means something only on real processes. */
+    SITUATION_OTHER, /* This is left out by --situations. */
+    SITUATION_OWN,   /* The user has chosen the script. */
 };
 
 struct situation {
@@ -58,9 +53,9 @@ bool situation_is_standard(const struct compare_options *o);
 uint32_t situation_scripts(const struct compare_options *o,
                            const char *ret_names[COMPARE_SCRIPTS_MAX]);
 
-/* What tables and charts call a script, and a step of the picture. */
+/* What tables and charts call a script, and a fault in the picture. */
 const char *situation_title(const struct compare_options *o, const struct compare_script *script);
-const char *situation_mark(const struct scenario_step *step);
+const char *situation_mark(const struct fault_span *span);
 
 /* Writes the situations of a comparison, and returns how many. */
 uint32_t situation_list(const struct compare_options *o, struct situation ret_list[SITUATIONS_MAX]);

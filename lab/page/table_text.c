@@ -81,12 +81,22 @@ struct block {
     bool colour;
     uint32_t *widths;
     uint32_t keys, from, to;
+    uint32_t tight;  /* From this column on, one blank separates the columns of a group. */
     uint32_t behind; /* blanks due before the next text of this line */
 };
 
 static uint32_t next_column(const struct block *b, uint32_t column)
 {
     return column + 1 == b->keys ? b->from : column + 1;
+}
+
+static uint32_t gap_before(const struct block *b, uint32_t column)
+{
+    const struct table_column *at = &b->table->columns[column];
+    if (column == 0) {
+        return 0;
+    }
+    return column >= b->tight && at->group != NULL && at->group == at[-1].group ? 1 : GAP;
 }
 
 static const char *cell_text(const struct table *t, uint32_t row, uint32_t column)
@@ -99,7 +109,7 @@ static void put_cell(struct block *b, uint32_t column, struct bytes text, const 
 {
     uint32_t pad = b->widths[column] - width_of(text);
     bool right = b->table->columns[column].right;
-    b->behind += (column == 0 ? 0 : GAP) + (right ? pad : 0);
+    b->behind += gap_before(b, column) + (right ? pad : 0);
     if (text.size > 0) {
         (void) fprintf(b->out, "%*s", (int) b->behind, "");
         put_text(b->out, text, b->colour ? colour : NULL);
@@ -144,7 +154,7 @@ static bool put_groups(struct block *b)
     bool any = false;
     for (uint32_t c = 0; c < b->to; c = next_column(b, c)) {
         const char *group = columns[c].group;
-        b->behind += (c == 0 ? 0 : GAP) + b->widths[c];
+        b->behind += gap_before(b, c) + b->widths[c];
         if (group != NULL && (c + 1 == b->to || columns[c + 1].group != group)) {
             (void) fprintf(b->out, b->colour ? " \033[1m%*s\033[0m" : " %*s", (int) b->behind - 1,
                            group);
@@ -230,8 +240,8 @@ static uint32_t block_end(const struct block *b, uint32_t width)
         used += (c == 0 ? 0 : GAP) + b->widths[c];
     }
     while (to < b->table->columns_count &&
-           (to == b->from || width == 0 || used + GAP + b->widths[to] <= width)) {
-        used += GAP + b->widths[to];
+           (to == b->from || width == 0 || used + gap_before(b, to) + b->widths[to] <= width)) {
+        used += gap_before(b, to) + b->widths[to];
         to++;
     }
     /* A group that does not fit moves to the next block, unless it is the first of this one. */
@@ -243,12 +253,27 @@ static uint32_t block_end(const struct block *b, uint32_t width)
     return to;
 }
 
+/* Narrows as few of the last groups as it takes to fit the table into one block, or else none. */
+static void tighten(struct block *b, uint32_t width)
+{
+    const struct table *t = b->table;
+    b->from = b->keys;
+    for (b->tight = t->columns_count; b->tight > 0; b->tight--) {
+        bool between_groups = b->tight == t->columns_count || gap_before(b, b->tight) == GAP;
+        if (between_groups && block_end(b, width) == t->columns_count) {
+            return;
+        }
+    }
+    b->tight = t->columns_count;
+}
+
 static void put_blocks(const struct table *t, FILE *out, uint32_t width, bool colour)
 {
     struct block b = {.table = t, .out = out, .colour = colour, .keys = count_keys(t)};
     b.widths = xcalloc(t->columns_count, sizeof *b.widths);
     measure(t, b.widths);
     fit_groups(t, b.widths);
+    tighten(&b, width);
     b.to = b.keys;
     do {
         (void) fputs(b.to > b.keys ? "\n" : "", out);

@@ -10,6 +10,7 @@
 /* The calls that show whether the cluster serves, and how far the search has come in them. */
 struct search {
     const struct scenario *scenario;
+    bool calm;                 /* The run has taken no step. */
     bool writes;               /* Writes delimit the gaps, unless the run has only reads. */
     struct logged_call *tried; /* all calls that need a quorum, in the order of their start */
     size_t tried_count;
@@ -115,18 +116,19 @@ static uint64_t down_us(struct search *p, const struct gap *gap)
     uint32_t majority = ((uint32_t) __builtin_popcount(used_nodes) / 2) + 1;
     bool most_nodes = (uint32_t) __builtin_popcount(overdue_nodes) >= majority;
     bool all_clients = overdue_clients == p->scenario->clients;
-    bool clients_suffice = p->scenario->steps_count == 0 || p->scenario->clients < majority;
+    bool clients_suffice = p->calm || p->scenario->clients < majority;
     return most_nodes || (all_clients && clients_suffice) ? longest_us : 0;
 }
 
 struct gap *downtime_gaps(const struct record *r, size_t *ret_count)
 {
-    struct search p = {.scenario = r->scenario};
+    struct search p = {.scenario = r->scenario,
+                       .calm = !r->faults.step_in_warm_up && !r->faults.step_measured};
     collect(&p, &r->calls);
     struct gap *gaps = xcalloc(p.answered_count + 1, sizeof *gaps);
     size_t count = 0;
     uint64_t end_us = record_end_us(r);
-    uint64_t from_us = r->warm_up_us;
+    uint64_t from_us = r->faults.warm_up_us;
     if (p.answered_count > 0 && p.answered[0].end_us < end_us) {
         from_us = u64_max(from_us, u64_min(p.answered[0].end_us, scenario_start_us(r->scenario)));
     }
@@ -189,7 +191,7 @@ struct downtime downtime_measure(const struct record *r)
     size_t count;
     struct logged_call *calls = served_calls(r, &count);
     uint64_t end_us = record_end_us(r);
-    uint64_t from_us = u64_max(r->warm_up_us, scenario_workload_us(r->scenario));
+    uint64_t from_us = u64_max(r->faults.warm_up_us, scenario_workload_us(r->scenario));
     uint64_t up_us = 0; /* The last downtime ended then, and earlier calls have waited for that. */
     if (count > 0 && calls[0].end_us <= DOWNTIME_START_ELECTIONS * options[OPTION_ELECTION]) {
         from_us = u64_max(from_us, calls[0].end_us);

@@ -95,13 +95,13 @@ static void count_calls(const struct record *r, struct measured *m)
 {
     for (size_t i = 0; i < r->calls.count; i++) {
         const struct logged_call *call = &r->calls.calls[i];
-        if (call->start_us >= r->warm_up_us && call->start_us <= record_end_us(r)) {
+        if (call->start_us >= r->faults.warm_up_us && call->start_us <= record_end_us(r)) {
             count_call(call, m->values);
         }
         if (call->outcome == CALL_ANSWERED && !call->retried && call->kind != SCENARIO_OP_LOCAL &&
             call->kind != SCENARIO_OP_COMPACT && !call->repeated) {
             m->writes += call->writes;
-            m->reads += !call->writes;
+            m->reads += !call->writes && call->start_us < r->scenario->length_us;
         }
     }
 }
@@ -122,7 +122,7 @@ static uint64_t first_answer_us(const struct record *r, uint64_t from_us)
 
 static void find_latencies(const struct record *r, struct measured *m)
 {
-    struct call_filter filter = {.from_us = r->warm_up_us, .to_us = record_end_us(r)};
+    struct call_filter filter = {.from_us = r->faults.warm_up_us, .to_us = record_end_us(r)};
     size_t count;
     double *sorted = call_log_latencies(&r->calls, &filter, &count);
     m->values[MEASURE_LATENCY_P50] = stats_quantile(sorted, count, 0.5);
@@ -141,30 +141,18 @@ static void find_latencies(const struct record *r, struct measured *m)
     }
 }
 
-/* Returns when the last fault ends, or the end of the measurement if the script does not say. */
-static uint64_t mended_us(const struct record *r)
+static bool is_in_fault(const void *ctx, const struct logged_call *call)
 {
-    uint64_t end_us = 0;
-    bool lasts = false;
-    for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
-        const struct scenario_step *step = &r->scenario->steps[i];
-        bool harms = scenario_step_harms(step->kind);
-        if (step->when.kind != WHEN_TIME) {
-            return record_end_us(r);
-        }
-        if (harms || step->kind == STEP_RESTART || step->kind == STEP_JOIN ||
-            step->kind == STEP_REJOIN || step->kind == STEP_HEAL) {
-            lasts = harms && (lasts || step->for_us == 0);
-            end_us = u64_max(end_us, step->at_us + step->for_us);
-        }
-    }
-    return lasts ? record_end_us(r) : u64_min(end_us, record_end_us(r));
+    const struct fault_span *span = fault_log_find(ctx, call->start_us);
+    return span != NULL && call->start_us < span->to_us;
 }
 
-static double fault_put_us(const struct record *r, uint64_t fault_us)
+static double fault_put_us(const struct record *r)
 {
-    const struct call_filter during = {
-        .from_us = fault_us, .to_us = mended_us(r), .kinds = 1u << SCENARIO_OP_PUT};
+    const struct call_filter during = {.to_us = record_end_us(r),
+                                       .kinds = 1u << SCENARIO_OP_PUT,
+                                       .accepts = is_in_fault,
+                                       .ctx = &r->faults};
     size_t count;
     double *sorted = call_log_latencies(&r->calls, &during, &count);
     double median_us = stats_quantile(sorted, count, 0.5);
@@ -178,35 +166,50 @@ static double finite_quantile(const double *sorted, size_t count, double q)
     return isfinite(value) ? value : NAN;
 }
 
-/* Calls at other nodes say only where the clients were, so these measures leave them out. */
-static void find_majority_calls(const struct record *r, struct measured *m)
+/* Sets the median and the p99, and frees the latencies. */
+static void take_quantiles(double *latencies_us, size_t count, double *ret_p50, double *ret_p99)
 {
-    bool has_fault = m->fault_us != UINT64_MAX;
-    uint64_t from_us = has_fault ? m->fault_us : r->warm_up_us;
-    uint64_t to_us = has_fault ? mended_us(r) : record_end_us(r);
+    double *sorted = stats_sorted(latencies_us, count, &count);
+    *ret_p50 = finite_quantile(sorted, count, 0.5);
+    *ret_p99 = finite_quantile(sorted, count, 0.99);
+    free(sorted);
+    free(latencies_us);
+}
+
+/* Calls at other nodes say only where the clients were, so these measures leave them out. A local
+ * read needs no majority, so its latency counts at any node. */
+static void find_majority_calls(const struct record *r, double *values)
+{
     double *puts_us = xcalloc(r->calls.count + 1, sizeof *puts_us);
+    double *calls_us = xcalloc(r->calls.count + 1, sizeof *calls_us);
     size_t puts = 0;
+    size_t calls = 0;
     size_t ended = 0;
     size_t failed = 0;
     for (size_t i = 0; i < r->calls.count; i++) {
         const struct logged_call *call = &r->calls.calls[i];
         bool fails = call->outcome == CALL_REFUSED || call->outcome == CALL_TIMED_OUT;
         bool counts = call->had_majority && !call->expired && (fails || call_is_answered(call));
-        if (!counts || call->start_us < from_us || call->start_us >= to_us) {
+        bool is_local = call->kind == SCENARIO_OP_LOCAL && call_is_answered(call);
+        bool in_time = r->faults.count > 0 ? is_in_fault(&r->faults, call)
+                                           : call->start_us >= r->faults.warm_up_us;
+        if (!(counts || is_local) || !in_time || call->start_us >= record_end_us(r)) {
             continue;
         }
-        ended++;
+        double latency_us = fails ? INFINITY : (double) (call->end_us - call->start_us);
+        ended += counts;
         failed += fails;
+        if (!call->repeated) {
+            calls_us[calls++] = latency_us;
+        }
         if (call->kind == SCENARIO_OP_PUT && !call->repeated) {
-            puts_us[puts++] = fails ? INFINITY : (double) (call->end_us - call->start_us);
+            puts_us[puts++] = latency_us;
         }
     }
-    double *sorted = stats_sorted(puts_us, puts, &puts);
-    m->values[MEASURE_MAJORITY_FAILED] = ended > 0 ? 100.0 * (double) failed / (double) ended : NAN;
-    m->values[MEASURE_MAJORITY_PUT] = finite_quantile(sorted, puts, 0.5);
-    m->values[MEASURE_MAJORITY_PUT_P99] = finite_quantile(sorted, puts, 0.99);
-    free(sorted);
-    free(puts_us);
+    values[MEASURE_MAJORITY_FAILED] = ended > 0 ? 100.0 * (double) failed / (double) ended : NAN;
+    take_quantiles(puts_us, puts, &values[MEASURE_MAJORITY_PUT], &values[MEASURE_MAJORITY_PUT_P99]);
+    take_quantiles(calls_us, calls, &values[MEASURE_MAJORITY_CALL],
+                   &values[MEASURE_MAJORITY_CALL_P99]);
 }
 
 static bool is_write(const void *ctx, const struct logged_call *call)
@@ -215,13 +218,16 @@ static bool is_write(const void *ctx, const struct logged_call *call)
     return call->writes;
 }
 
-static double slow_period_us(const struct record *r, uint64_t fault_us)
+static double slow_period_us(const struct record *r, uint64_t fault_us, uint64_t next_us)
 {
-    const struct call_filter before = {.to_us = fault_us, .accepts = is_write};
+    const struct call_filter before = {.to_us = r->faults.spans[0].from_us, .accepts = is_write};
     size_t count;
     double *sorted = call_log_latencies(&r->calls, &before, &count);
     double limit_us = DOWNTIME_FACTOR * stats_quantile(sorted, count, 0.5);
     free(sorted);
+    if (count == 0) {
+        return NAN; /* Nothing shows the usual latency. */
+    }
     uint64_t until_us = fault_us;
     int64_t lead = 0; /* slow writes minus the others */
     int64_t lead_max = 0;
@@ -229,7 +235,7 @@ static double slow_period_us(const struct record *r, uint64_t fault_us)
     for (size_t i = 0; i < r->calls.count; i++) {
         const struct logged_call *call = &r->calls.calls[i];
         if (!call->writes || call->outcome == CALL_ABANDONED || call->start_us < fault_us ||
-            call->start_us > record_end_us(r)) {
+            call->start_us > next_us) {
             continue;
         }
         bool fast = call_is_answered(call) && (double) (call->end_us - call->start_us) <= limit_us;
@@ -242,6 +248,31 @@ static double slow_period_us(const struct record *r, uint64_t fault_us)
         }
     }
     return (double) (until_us - fault_us);
+}
+
+/* A fault's slow period ends at the latest when a new fault follows a time without any. If no write
+ * was answered after the fault with the longest wait, there is no first commit. */
+static void find_worst_fault(const struct record *r, double *values)
+{
+    const struct fault_span *spans = r->faults.spans;
+    uint64_t next_us = record_end_us(r);
+    double commit_us = NAN;
+    double unanswered_us = 0;
+    values[MEASURE_SLOW] = NAN;
+    for (size_t i = r->faults.count; i-- > 0;) {
+        uint64_t at_us = spans[i].from_us;
+        uint64_t answer_us = first_answer_us(r, at_us);
+        if (answer_us == UINT64_MAX) {
+            unanswered_us = (double) record_end_us(r) - (double) at_us;
+        } else {
+            commit_us = fmax(commit_us, (double) (answer_us - at_us));
+        }
+        values[MEASURE_SLOW] = fmax(values[MEASURE_SLOW], slow_period_us(r, at_us, next_us));
+        if (i > 0 && spans[i - 1].to_us < at_us) {
+            next_us = at_us;
+        }
+    }
+    values[MEASURE_FIRST_COMMIT] = unanswered_us > commit_us ? NAN : commit_us;
 }
 
 static int compare_u64(const void *a, const void *b)
@@ -335,13 +366,10 @@ static void find_configurations(const struct record *r, struct measured *m)
     }
 }
 
-static void note_fault(struct measured *m, const struct trace_event *e, uint64_t from_us)
+static void note_fault(struct measured *m, const struct trace_event *e)
 {
     if (e->note == NULL) {
         return;
-    }
-    if (m->fault_us == UINT64_MAX && e->time_us >= from_us && scenario_note_harms(e->note)) {
-        m->fault_us = e->time_us;
     }
     if (m->faults_count < MEASURED_FAULTS) {
         m->faults[m->faults_count].at_us = e->time_us;
@@ -351,22 +379,28 @@ static void note_fault(struct measured *m, const struct trace_event *e, uint64_t
     }
 }
 
-/* What is broken before anything worked sets the stage, and is not what is measured. */
 static void find_faults(const struct record *r, struct measured *m)
 {
-    uint64_t from_us = first_answer_us(r, 0);
-    m->fault_us = UINT64_MAX;
+    m->fault_us = r->faults.count > 0 ? r->faults.spans[0].from_us : UINT64_MAX;
+    m->away_max = r->faults.away_max;
+    m->warm_up_us = r->faults.warm_up_us;
+    m->step_in_warm_up = r->faults.step_in_warm_up;
+    m->spans_count = (uint32_t) u64_min(r->faults.count, MEASURED_FAULTS);
+    for (uint32_t i = 0; i < m->spans_count; i++) {
+        m->spans[i] = r->faults.spans[i];
+        m->spans[i].to_us = u64_min(m->spans[i].to_us, record_end_us(r));
+    }
     for (size_t i = 0; i < r->events_count; i++) {
         if (r->events[i].kind == TRACE_FAULT && r->events[i].time_us <= r->scenario->length_us) {
-            note_fault(m, &r->events[i], from_us);
+            note_fault(m, &r->events[i]);
         }
     }
 }
 
-static void first(double *value, const struct measured *m, uint64_t at_us)
+static void first(double *value, const struct fault_span *cause, uint64_t at_us)
 {
-    if (isnan(*value) && at_us >= m->fault_us) {
-        *value = (double) (at_us - m->fault_us);
+    if (isnan(*value) && cause != NULL) {
+        *value = (double) (at_us - cause->from_us);
     }
 }
 
@@ -393,21 +427,25 @@ static void find_elections(const struct record *r, struct measured *m)
 {
     uint64_t epoch = 0; /* highest that had a leader */
     struct standing standing[SCENARIO_NODES_MAX + 1] = {0};
+    const struct fault_span *cause = NULL;
     double *values = m->values;
     values[MEASURE_CAMPAIGNS] = 0;
     values[MEASURE_LEADERS] = 0;
     for (size_t i = 0; i < r->events_count; i++) {
         const struct trace_event *e = &r->events[i];
-        bool measured = e->time_us >= r->warm_up_us;
+        bool measured = e->time_us >= r->faults.warm_up_us;
+        if (isnan(values[MEASURE_DETECT])) {
+            cause = fault_log_find(&r->faults, e->time_us);
+        }
         if (e->node <= SCENARIO_NODES_MAX && begins_to_stand(&standing[e->node], e)) {
             values[MEASURE_CAMPAIGNS] += measured;
         }
         if (e->kind == TRACE_BECAME_CANDIDATE || e->kind == TRACE_STEP_DOWN) {
-            first(&values[MEASURE_DETECT], m, e->time_us);
+            first(&values[MEASURE_DETECT], cause, e->time_us);
         } else if (e->kind == TRACE_BECAME_LEADER && e->epoch > epoch) {
             values[MEASURE_LEADERS] += measured && epoch != 0; /* the first one is no change */
             epoch = e->epoch;
-            first(&values[MEASURE_ELECT], m, e->time_us);
+            first(&values[MEASURE_ELECT], cause, e->time_us);
         }
     }
 }
@@ -479,6 +517,7 @@ void measure_record(const struct record *r, struct measured *m)
     m->probed = r->result.probes > 0;
     m->undecided = r->result.counts[COUNT_UNDECIDED] > 0;
     m->seed = r->scenario->seed;
+    memcpy(m->unchecked, r->result.unchecked, sizeof m->unchecked);
     (void) snprintf(m->property, sizeof m->property, "%s", r->result.property);
     (void) snprintf(m->text, sizeof m->text, "%s",
                     m->outcome == OUTCOME_VOID ? r->result.unmet : r->result.text);
@@ -498,20 +537,18 @@ void measure_record(const struct record *r, struct measured *m)
     fill_buckets(r, m);
     find_configurations(r, m);
     find_gaps(r, m);
-    uint64_t commit_us = first_answer_us(r, m->fault_us);
-    m->values[MEASURE_FIRST_COMMIT] =
-        commit_us == UINT64_MAX ? NAN : (double) (commit_us - m->fault_us);
-    m->values[MEASURE_SLOW] = m->fault_us == UINT64_MAX ? NAN : slow_period_us(r, m->fault_us);
-    m->values[MEASURE_FAULT_PUT] = fault_put_us(r, m->fault_us);
-    find_majority_calls(r, m);
+    find_worst_fault(r, m->values);
+    m->values[MEASURE_FAULT_PUT] = fault_put_us(r);
+    find_majority_calls(r, m->values);
+    m->values[MEASURE_CATCH_UP] = catch_up_longest_us(&r->catch_up);
     m->values[MEASURE_UNSENT] = r->scenario->rate == 0 ? NAN : (double) counted(r, COUNT_MISSED);
     m->values[MEASURE_LEADERS] = NAN;
     m->values[MEASURE_CAMPAIGNS] = NAN;
     if (leads(r)) {
         find_elections(r, m);
     }
-    m->values[MEASURE_THROUGHPUT] = share((uint64_t) m->values[MEASURE_OK] * 1000000,
-                                          (double) record_end_us(r) - (double) r->warm_up_us);
+    double measured_us = (double) record_end_us(r) - (double) m->warm_up_us;
+    m->values[MEASURE_THROUGHPUT] = share((uint64_t) m->values[MEASURE_OK] * 1000000, measured_us);
     m->values[MEASURE_LOST] = known(r, loss_lost(r->history));
     m->values[MEASURE_DUPLICATED] = known(r, loss_duplicated(r->history));
     find_costs(r, m);

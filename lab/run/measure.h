@@ -1,12 +1,12 @@
 /*
  * measure.h - the numbers of one run, taken from its record alone.
  *
- * Measurement begins after the warm-up (scenario_warm_up_us) and ends with the faults. A call
+ * Measurement begins after the warm-up (fault_log.h) and ends with the faults. A call
  * counts if it starts in that time, and an operation counts with its last call (call_log.h).
  *
- * The fault is the first event of kind FAULT that does harm (scenario_note_harms) once a write was
- * answered: what is cut before that only sets the stage. What does not apply (no fault, no election
- * after it) is NAN.
+ * The times of faults come from fault_log.h. Of several faults, detect and elect count from the
+ * last one before a node noticed, and first_commit and slow take the worst. What does not apply (no
+ * fault, no election after it) is NAN.
  * A run that turns red before its faults are over is measured until then; what it lost is NAN, as
  * nothing was read back, unless some of it shows.
  *
@@ -26,12 +26,13 @@
  *                   A write is slow unless it is answered within DOWNTIME_FACTOR times the median
  *                   before the fault. The period includes the wait for these slow writes, until the
  *                   next fast one begins
- *     fault_put     median latency of the puts that begin from the fault until the last one ends
+ *     fault_put     median latency of the puts that begin while a fault is in force
  *     pause         longest time between answered writes or probes; NAN without probes
  *     majority_*    of the calls that begin during the fault, or in the whole measurement if there
  *                   is none, at nodes that can reach a majority: the percentage that failed, and
- *                   the latency of the puts. A failed put ranks as slower than any other, and a
- *                   quantile that falls on one is NAN
+ *                   the latency of the puts, or of all calls. A failed call ranks as slower than
+ *                   any other, and a quantile that falls on one is NAN
+ *     catch_up      longest time that a returning node took to catch up (catch_up.h)
  *     unsent        calls of a `rate` that were left out, because every client was waiting
  *     lost          acknowledged writes that a later state does not have (K1, D1): list elements
  *                   missing from the last read of their list; values of registers that a last read
@@ -82,7 +83,10 @@
     X(PAUSE, "pause_us", "longest pause", TIME)                                                    \
     X(MAJORITY_FAILED, "majority_failed_percent", "failed calls at the majority, %", COUNT)        \
     X(MAJORITY_PUT, "majority_put_p50_us", "put p50 at the majority", TIME)                        \
-    X(MAJORITY_PUT_P99, "majority_put_p99_us", "put p99 at the majority", TIME)
+    X(MAJORITY_PUT_P99, "majority_put_p99_us", "put p99 at the majority", TIME)                    \
+    X(MAJORITY_CALL, "majority_p50_us", "call p50 at the majority", TIME)                          \
+    X(MAJORITY_CALL_P99, "majority_p99_us", "call p99 at the majority", TIME)                      \
+    X(CATCH_UP, "catch_up_us", "time to catch up", TIME)
 
 enum measure {
 #define X(name, word, title, unit) MEASURE_##name,
@@ -132,9 +136,10 @@ struct measured {
     char missing_step[160]; /* the first one */
     char property[SCENARIO_PROPERTY_MAX];
     char text[768];
+    char unchecked[SCENARIO_UNCHECKED_MAX]; /* see struct run_result */
     uint64_t seed;
     char evidence[RUN_EVIDENCE_SIZE]; /* see struct run_result */
-    uint64_t writes, reads;  /* acknowledged writes and linearizable reads of the whole run */
+    uint64_t writes, reads;  /* acknowledged writes, and linearizable reads until `length` */
     double values[MEASURES]; /* NAN: does not apply */
     double sites[SITE_VALUES];
     uint64_t bucket_us;
@@ -154,6 +159,12 @@ struct measured {
         uint32_t node;
     } faults[MEASURED_FAULTS];
     uint32_t faults_count;
+    /* These five come from struct fault_log, of whose spans they keep the first ones. */
+    struct fault_span spans[MEASURED_FAULTS];
+    uint32_t spans_count;
+    uint32_t away_max;
+    uint64_t warm_up_us;
+    bool step_in_warm_up;
     uint32_t latencies[MEASURED_LATENCIES]; /* calls by latency */
 };
 

@@ -24,7 +24,7 @@ static bool is_selected(const void *ctx, const struct logged_call *call)
 static void measure_site(const struct record *r, uint32_t site, double values[SITE_MEASURES])
 {
     struct selection selection = {.sites = &r->scenario->sites, .site = site};
-    const struct call_filter filter = {.from_us = r->warm_up_us,
+    const struct call_filter filter = {.from_us = r->faults.warm_up_us,
                                        .to_us = record_end_us(r),
                                        .accepts = is_selected,
                                        .ctx = &selection};

@@ -16,17 +16,6 @@ struct calm {
     uint64_t fastest_us;
 };
 
-static bool starts_healthy(const struct record *r)
-{
-    for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
-        const struct scenario_step *step = &r->scenario->steps[i];
-        if (step->when.kind == WHEN_TIME && step->at_us < r->warm_up_us) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static bool exceeds(const struct call_log *log, struct calm calm, const struct limit *limit)
 {
     uint64_t limit_us = limit->base_us + (limit->factor * calm.fastest_us);
@@ -47,7 +36,8 @@ bool overload_seen(const struct record *r, uint64_t fault_us)
 {
     const struct scenario *s = r->scenario;
     bool saturates = s->rate == 0 && s->think.max == 0;
-    if (!r->real || saturates || s->sites.count > 0 || !starts_healthy(r) || r->calls.count == 0) {
+    bool slowed = s->sites.count > 0 || r->faults.step_in_warm_up;
+    if (!r->real || saturates || slowed || r->calls.count == 0) {
         return false;
     }
     uint64_t until_us = u64_min(fault_us, record_end_us(r));

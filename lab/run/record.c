@@ -17,13 +17,14 @@ void record_init(struct record *r, const struct scenario *scenario, bool real)
     r->scenario = scenario;
     r->real = real;
     r->history = history_new();
-    r->warm_up_us = scenario_warm_up_us(scenario);
+    r->faults.warm_up_us = scenario_warm_up_us(scenario);
     map_init(&r->requests, ROUNDS_MAX);
 }
 
 void record_release(struct record *r)
 {
     free(r->events);
+    free(r->faults.spans);
     history_free(r->history);
     call_log_release(&r->calls);
     call_log_release(&r->probes);
@@ -46,7 +47,7 @@ static bool is_round(const struct trace_event *e)
 
 static void count_send(struct record *r, const struct trace_event *e)
 {
-    if (e->time_us < r->warm_up_us) {
+    if (e->time_us < r->faults.warm_up_us) {
         return;
     }
     r->messages++;
@@ -101,11 +102,12 @@ void record_event(struct record *r, const struct trace_event *event)
     if (event->time_us > r->scenario->length_us && event->kind != TRACE_FAULT) {
         return; /* the end is not measured */
     }
+    catch_up_event(&r->catch_up, event);
     if (event->kind == TRACE_SEND) {
         count_send(r, event);
     } else if (event->kind == TRACE_COMMIT) {
         r->commits = u64_max(r->commits, event->index);
-        if (event->time_us < r->warm_up_us) {
+        if (event->time_us < r->faults.warm_up_us) {
             r->warm_commits = u64_max(r->warm_commits, event->index);
         }
     } else if (is_kept(event->kind)) {
@@ -125,8 +127,12 @@ struct trace_sink record_sink(struct record *r)
 
 struct run_hooks record_hooks(struct record *r)
 {
-    return (struct run_hooks){
-        .trace = record_sink(r), .history = r->history, .calls = &r->calls, .probes = &r->probes};
+    return (struct run_hooks){.trace = record_sink(r),
+                              .history = r->history,
+                              .calls = &r->calls,
+                              .probes = &r->probes,
+                              .faults = &r->faults,
+                              .catch_up = &r->catch_up};
 }
 
 uint64_t record_end_us(const struct record *r)

@@ -14,6 +14,8 @@
 #include "base/map.h"
 #include "consensus/consensus.h"
 #include "lab/run/call_log.h"
+#include "lab/run/catch_up.h"
+#include "lab/run/fault_log.h"
 #include "lab/run/result.h"
 
 enum { RECORD_EVENTS_MAX = 1 << 20 };
@@ -27,7 +29,8 @@ struct record {
     struct history *history; /* owned */
     struct call_log calls;
     struct call_log probes;
-    uint64_t warm_up_us; /* scenario_warm_up_us */
+    struct fault_log faults;
+    struct catch_up catch_up;
     uint64_t messages;   /* these two: from the warm-up to the end of the faults */
     uint64_t rounds;
     uint64_t commits;         /* slots of the log at the end of the faults */

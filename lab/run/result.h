@@ -111,6 +111,7 @@ struct run_result {
                          ... */
     char text[768];   /* one line */
     char missed[640]; /* the `expect` lines that the run has missed, and by how much; "": none */
+    char unchecked[SCENARIO_UNCHECKED_MAX]; /* the `expect` lines that were skipped; "": none */
     char unmet[640];  /* the first `require` line that the run has missed, and why; "": none */
     char skipped[96]; /* the first step that acted less often than the script says; "": none */
     char undone[192]; /* the first fault that the end of another one has undone; "": none */
@@ -175,6 +176,8 @@ static inline uint64_t run_shown_us(const struct run_result *result)
 
 struct run;
 struct call_log;
+struct catch_up;
+struct fault_log;
 
 /* Optional outputs of a run, and who else steers it. */
 struct run_hooks {
@@ -186,6 +189,8 @@ struct run_hooks {
     struct history *history; /* filled with what clients saw; NULL: kept inside */
     struct call_log *calls;  /* filled with each call of the clients (call_log.h); may be NULL */
     struct call_log *probes; /* filled with each probe; may be NULL */
+    struct fault_log *faults;  /* filled with what the steps did; may be NULL */
+    struct catch_up *catch_up; /* told who can reach a majority; needs `faults`, and may be NULL */
     bool unbounded;          /* the script's bounds on time and traffic do not apply */
     uint64_t stop_us;        /* ends the run there, unjudged; 0: not */
     /* Called in each turn until the faults end. It may break things by run_step, and ends the

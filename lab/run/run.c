@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "lab/run/fault_log.h"
 #include "lab/run/run_internal.h"
 
 const char *run_count_text(uint32_t count)
@@ -89,6 +90,9 @@ void run_node_up(struct run *r, uint32_t node)
 {
     r->nodes[node].up = true;
     r->nodes[node].life++;
+    if (r->hooks->faults != NULL && r->phase == PHASE_FAULTS) { /* `replace` ends a crash, too. */
+        fault_log_end(r->hooks->faults, run_now(r), overlap_last_end_us(r));
+    }
     run_effects_update(r);
     run_outages_update(r);
 }
@@ -113,6 +117,7 @@ struct run *run_new(const struct scenario *scenario, struct world *world,
     struct run *r = &d->run;
     ASSERT(scenario->engine != NULL);
     *ret_result = (struct run_result){0};
+    memcpy(ret_result->unchecked, scenario->unchecked, sizeof ret_result->unchecked);
     r->scenario = scenario;
     r->world = world;
     r->hooks = hooks == NULL ? &none : hooks;

@@ -111,7 +111,12 @@ static void check_history(struct run *r)
 static void fail_if_missed(struct run *r)
 {
     struct run_result *result = r->result;
-    if (!result->red && result->missed[0] != '\0') {
+    bool missed = !result->red && result->missed[0] != '\0';
+    if (missed && r->scenario->classic && !r->scenario->expect_red) { /* An outage is a result. */
+        result->missed[0] = '\0';
+        result->property[0] = '\0';
+        result->unmet[0] = '\0';
+    } else if (missed) {
         result->red = true;
         result->only_missed = true;
         size_t used =
@@ -208,6 +213,9 @@ static void heal(struct run *r)
     if (engine_has_leader(run_engine(r))) { /* both depend on where the leader runs */
         check_leader(r);
         check_median(r);
+    } else if (!r->scenario->classic) {
+        scenario_list_expectation(r->scenario, "leader", r->result->unchecked);
+        scenario_list_expectation(r->scenario, "median", r->result->unchecked);
     }
     run_count_world(r, r->result->length_counts);
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {

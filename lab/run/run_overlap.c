@@ -64,7 +64,7 @@ uint64_t overlap_begin(struct run *r, const struct scenario_step *step, uint32_t
 {
     struct run_overlaps *o = &director_of(r)->overlaps;
     enum step_span span = scenario_step_span(step->kind);
-    struct fault_in_force f = {*step, targets, run_now(r) + step->for_us, 0, 0};
+    struct fault_in_force f = {*step, targets, run_now(r) + step->for_us, 0, 0, o->sets_stage};
     if (scenario_step_end(step->kind) != STEP_NONE) {
         f.until_us = step->for_us == 0 ? UINT64_MAX : trigger_end_us(&r->trigger, step, run_now(r));
     }
@@ -104,6 +104,17 @@ uint64_t overlap_until_us(struct run *r, uint8_t kind, uint32_t node)
     forget_past_faults(r);
     for (uint32_t cursor = 0; (f = overlap_next(r, kind, node, &cursor)) != NULL;) {
         until_us = u64_max(until_us, f->until_us);
+    }
+    return until_us;
+}
+
+uint64_t overlap_last_end_us(struct run *r)
+{
+    const struct run_overlaps *o = &director_of(r)->overlaps;
+    uint64_t until_us = o->momentary_until_us;
+    forget_past_faults(r);
+    for (uint32_t i = 0; i < o->count; i++) {
+        until_us = u64_max(until_us, o->at[i].sets_stage ? 0 : o->at[i].until_us);
     }
     return until_us;
 }

@@ -21,11 +21,14 @@ struct fault_in_force {
     uint64_t until_us; /* This is UINT64_MAX for a fault without an end. */
     uint32_t node;     /* A crash or pause is over when this node starts again; otherwise 0. */
     uint64_t life;     /* This is the incarnation of that node which the fault has hit. */
+    bool sets_stage;   /* It was due no later than the clients began (fault_log.h). */
 };
 
 struct run_overlaps {
     struct fault_in_force at[OVERLAPS_MAX]; /* They are in the order in which they began. */
     uint32_t count;
+    bool sets_stage;             /* The step that is being taken only sets the stage. */
+    uint64_t momentary_until_us; /* The last fault without a duration counts until then. */
 };
 
 /* Why a step that mends something is taken. */
@@ -44,6 +47,9 @@ void overlap_end(struct run *r, uint8_t kind, enum step_cause cause, uint64_t ta
 
 /* Returns when the last of the node's faults that are like `kind` ends, or 0 if it has none. */
 uint64_t overlap_until_us(struct run *r, uint8_t kind, uint32_t node);
+
+/* Returns when the last of all faults in force ends, other than those that set the stage. */
+uint64_t overlap_last_end_us(struct run *r);
 
 /* Returns until when the world has to carry out a fault of a node that begins now. Worlds keep one
  * time for each kind of fault that ends by itself, so that may be the end of an earlier one. */

@@ -3,6 +3,7 @@
  *
  * A new fault of nodes or disks is a line in `faults` and a case in the `fault` of each world.
  */
+#include "lab/run/fault_log.h"
 #include "lab/run/run_internal.h"
 #include "lab/scenario/roles.h"
 #include "lab/scenario/scenario_step.h"
@@ -287,6 +288,30 @@ static void remember_fault(struct run *r, const struct scenario_step *step)
     buf_release(&text);
 }
 
+/* A step with a condition may come before the planned end of the warm-up, and then ends it. */
+static void log_step(struct run *r, const struct scenario_step *step, uint64_t now)
+{
+    struct director *d = director_of(r);
+    struct fault_log *log = r->hooks->faults;
+    bool ends_warm_up = step->when.kind != WHEN_TIME && r->scenario->warm_up_us == 0;
+    if (ends_warm_up && !d->overlaps.sets_stage && now < log->warm_up_us) {
+        log->warm_up_us = now;
+        d->warm_up_us = now;
+    }
+    fault_log_step(log, now);
+    fault_log_end(log, now, overlap_last_end_us(r));
+}
+
+static void log_fault(struct run *r, const struct scenario_step *named, uint64_t now)
+{
+    if (named->for_us == 0 && scenario_step_end(named->kind) == STEP_NONE) {
+        director_of(r)->overlaps.momentary_until_us =
+            now + FAULT_MOMENTARY_ELECTIONS * r->scenario->options[OPTION_ELECTION];
+    }
+    fault_log_begin(r->hooks->faults, (struct fault_span) {now, overlap_last_end_us(r), named->kind,
+                                                           named->a == SCENARIO_NODE_LEADER});
+}
+
 static bool take_step(struct run *r, const struct roles *roles, const struct scenario_step *named,
                       enum step_cause cause)
 {
@@ -294,6 +319,7 @@ static bool take_step(struct run *r, const struct roles *roles, const struct sce
     if (!roles_resolve(roles, named, r->scenario->nodes, &step)) {
         return false;
     }
+    uint64_t began_us = run_now(r);
     bool mends = cause == CAUSE_EXPIRY || ends_fault(&step);
     bool harms = step.kind == STEP_DEFRAG || (scenario_step_harms(step.kind) && !mends);
     if (harms) {
@@ -314,6 +340,12 @@ static bool take_step(struct run *r, const struct roles *roles, const struct sce
         run_fault_skipped(r);
     }
     trigger_undo(&r->trigger, &step, step.a, run_now(r));
+    if (r->hooks->faults != NULL) {
+        log_step(r, named, began_us);
+        if (harms && happened && !director_of(r)->overlaps.sets_stage) {
+            log_fault(r, named, began_us);
+        }
+    }
     return happened;
 }
 
@@ -322,6 +354,7 @@ bool run_step(struct run *r, const struct scenario_step *step)
     const struct roles roles = roles_now(r);
     struct scenario_step now = *step;
     now.at_us = run_now(r);
+    director_of(r)->overlaps.sets_stage = false;
     run_effects_begin(r, TRIGGER_END);
     return take_step(r, &roles, &now, CAUSE_SCRIPT);
 }
@@ -340,6 +373,7 @@ void run_take_steps(struct run *r, uint64_t now)
             roles = roles_now(r);
             roles_us = due.at_us;
         }
+        director_of(r)->overlaps.sets_stage = due.at_us <= scenario_workload_us(r->scenario);
         run_count(r, COUNT_EVENTS);
         run_effects_begin(r, due.origin);
         if (take_step(r, &roles, &due.step, cause) && !scenario_step_harms(due.step.kind)) {

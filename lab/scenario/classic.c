@@ -19,6 +19,8 @@ static void await_first_leader(struct scenario *s)
 
 void scenario_make_classic(struct scenario *s)
 {
+    s->classic = true;
+    scenario_list_expectation(s, NULL, s->unchecked);
     s->options[OPTION_PRE_VOTE] = 0;
     s->options[OPTION_CHECK_QUORUM] = 0;
     s->options[OPTION_QUORUM_CONNECTED] = 0;

@@ -364,7 +364,7 @@ enum scenario_mode {
     SCENARIO_LIVENESS, /* at the end `core` heals, the rest stays as it is, and core must go on */
 };
 
-enum { SCENARIO_ABOUT_MAX = 512, SCENARIO_PROPERTY_MAX = 8 };
+enum { SCENARIO_ABOUT_MAX = 512, SCENARIO_PROPERTY_MAX = 8, SCENARIO_UNCHECKED_MAX = 384 };
 
 /* A place with nodes, clients or both. site.h has the syntax and the functions. */
 struct scenario_site {
@@ -447,6 +447,8 @@ struct scenario {
     uint64_t median_us;        /* expect median: of the latencies until `length`; 0: any */
     bool expect_red;
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
+    bool classic; /* A missed `expect` line does not fail the run; see classic.h. */
+    char unchecked[SCENARIO_UNCHECKED_MAX]; /* the `expect` lines that etcd or `classic` skips */
 };
 
 /* Production's defaults, three nodes, some clients, no faults, and the oldest version. */
@@ -490,8 +492,11 @@ uint64_t scenario_workload_us(const struct scenario *s);
 uint64_t scenario_start_us(const struct scenario *s);
 
 /* Returns when measurement begins. Unless the script says, that is four election time-outs after
- * the clients begin, but no later than a quarter of their time, or than a step can first be due. */
+ * the clients begin, but no later than a quarter of their time, or than a step's fixed time.
+ * A step with a condition ends it sooner, which only a run can tell (fault_log.h). */
 uint64_t scenario_warm_up_us(const struct scenario *s);
+/* Returns the earliest time at which any run of the script can end its warm-up. */
+uint64_t scenario_warm_up_min_us(const struct scenario *s);
 
 /* Returns the limit of `expect available`, or 0 if there is none. */
 uint64_t scenario_available_us(const struct scenario *s);
@@ -531,6 +536,9 @@ void scenario_print_step(const struct scenario_step *step,
                          struct buf *out); /* one line without newline; cut when out is full */
 /* Adds the line `expect WORD ...` without a newline, if the script has it. */
 void scenario_print_expectation(const struct scenario *s, const char *word, struct buf *out);
+/* Adds the line `expect WORD ...` to a list if the script has it, or all such lines for NULL. */
+void scenario_list_expectation(const struct scenario *s, const char *word,
+                               char list[SCENARIO_UNCHECKED_MAX]);
 
 /* Reads a file, parses and checks it; the error line names the file. ret_scenario is initialised,
  * also on failure. Errors: ERR_NOT_FOUND, ERR_IO, ERR_TOO_LARGE, ERR_INVALID. */

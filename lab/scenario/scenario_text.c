@@ -456,6 +456,24 @@ void scenario_print_expectation(const struct scenario *s, const char *word, stru
     put_expectation(&(struct printer){.out = out}, s, word, "");
 }
 
+void scenario_list_expectation(const struct scenario *s, const char *word,
+                               char list[SCENARIO_UNCHECKED_MAX])
+{
+    struct buf line;
+    buf_init(&line, SCENARIO_UNCHECKED_MAX);
+    for (uint32_t i = 0; i <= ARRAY_SIZE(EXPECTED_NUMBERS); i++) {
+        const char *each = i == 0 ? "available" : EXPECTED_NUMBERS[i - 1].word;
+        struct printer p = {.out = &line};
+        buf_clear(&line);
+        printer_put(&p, "`");
+        put_expectation(&p, s, each, "`");
+        if (line.size > 1 && (word == NULL || strcmp(word, each) == 0)) {
+            list_add(list, SCENARIO_UNCHECKED_MAX, buf_bytes(&line));
+        }
+    }
+    buf_release(&line);
+}
+
 int scenario_print(const struct scenario *s, struct buf *out)
 {
     struct printer p = {.out = out};

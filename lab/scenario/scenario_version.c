@@ -4,10 +4,15 @@
 #include "lab/scenario/scenario_version.h"
 
 /* The clients make about 25 calls a second in all. */
-static const struct scenario_rules VERSION_2 = {.clients = 4, .think = {50000, 250000}};
+static const struct scenario_rules VERSION_2 = {
+    .label = "script version 2, ",
+    .clients = 4,
+    .think = {50000, 250000},
+};
 
 /* The clients make about 400 calls a second in all, so that proposals compete. */
 static const struct scenario_rules VERSION_3 = {
+    .label = "",
     .clients = 16,
     .think = {0, 60000},
     .early_timeout_us = 300000,

@@ -16,6 +16,8 @@ enum {
 };
 
 struct scenario_rules {
+    /* A verdict has these words, which name any version but the one that needs no first line. */
+    const char *label;
     /* These are the defaults of the line `clients`. */
     uint32_t clients;
     struct scenario_span think;

@@ -9,18 +9,17 @@
 #include "tests/support/test.h"
 
 enum { MS = 1000 };
-enum { PAUSE, FAILED, PUT, CALLS, HASTY, OTHER_PUT, ROWS };
+enum { PAUSE, FAILED, PUT, CALLS, OTHER_PUT, ROWS };
 
 static const char CUT[] = "a cut";
 
 /* Nothing differs by a margin that matters, although the trials prove each difference. */
 static const struct advice_row EVEN[ROWS] = {
-    {{"", 0, MEASURE_PAUSE, SITUATION_ELECTION, CUT}, true, {17 * MS, 30 * MS}, true},
-    {{"", 0, MEASURE_MAJORITY_FAILED, SITUATION_ELECTION, CUT}, true, {0.5, 0}, true},
-    {{"", 0, MEASURE_MAJORITY_PUT, SITUATION_ELECTION, CUT}, true, {100, 95}, true},
-    {{"", 0, MEASURE_THROUGHPUT, SITUATION_ELECTION, CUT}, true, {100, 95}, true},
-    {{"", 1, MEASURE_PAUSE, SITUATION_SHORT_TIMEOUT, NULL}, true, {100 * MS, 200 * MS}, true},
-    {{"", 2, MEASURE_MAJORITY_PUT, SITUATION_PLAIN, "no fault"}, true, {6, 6}, false},
+    {{"", 0, MEASURE_PAUSE, SITUATION_PLAIN, CUT}, {17 * MS, 30 * MS}, true},
+    {{"", 0, MEASURE_MAJORITY_FAILED, SITUATION_PLAIN, CUT}, {0.5, 0}, true},
+    {{"", 0, MEASURE_MAJORITY_PUT, SITUATION_PLAIN, CUT}, {100, 95}, true},
+    {{"", 0, MEASURE_THROUGHPUT, SITUATION_PLAIN, CUT}, {100, 95}, true},
+    {{"", 2, MEASURE_MAJORITY_PUT, SITUATION_PLAIN, "no fault"}, {6, 6}, false},
 };
 
 static void expect_advice(const struct advice_row *rows, const char *expected)
@@ -55,24 +54,35 @@ TEST(test_advice_never_rests_on_a_contradicted_measure)
     struct advice_row rows[ROWS];
     memcpy(rows, EVEN, sizeof rows);
     rows[PAUSE].means[0] = 600 * MS;
-    rows[HASTY].judged = false;
     expect_advice(rows, "Choose B over A for shorter pauses with a cut.");
     rows[CALLS].means[1] = 10;
     expect_advice(rows, "With a cut, A has 10.0 times as many answered calls, but B has shorter "
                         "pauses.");
     rows[CALLS].shown = false;
-    expect_advice(rows, "");
+    expect_advice(rows, "With a cut, A has perhaps 10.0 times as many answered calls, "
+                        "but B has shorter pauses.");
 }
 
-TEST(test_advice_says_when_a_pause_comes_from_the_election_timeout)
+/* Each measure is even, or one side leads in it with or without proof. */
+TEST(test_advice_names_every_mark_of_the_screen)
 {
-    struct advice_row rows[ROWS];
-    memcpy(rows, EVEN, sizeof rows);
-    rows[PAUSE].means[1] = 600 * MS;
-    expect_advice(rows, "Choose A over B for shorter pauses with a cut.");
-    rows[HASTY].shown = false;
-    expect_advice(rows, "Choose A over B for shorter pauses (depending on the election timeout) "
-                        "with a cut.");
+    static const char *const gains[] = {"shorter pauses", "fewer failed calls", "faster puts"};
+    for (uint32_t choice = 0; choice < 5 * 5 * 5 * 5; choice++) {
+        struct advice_row rows[ROWS];
+        struct buf out;
+        memcpy(rows, EVEN, sizeof rows);
+        for (uint32_t i = PAUSE, rest = choice; i <= CALLS; i++, rest /= 5) {
+            rows[i].means[rest % 5 % 2] += rest % 5 == 4 ? 0 : 900 * MS;
+            rows[i].shown = rest % 5 < 2;
+        }
+        buf_init(&out, 1000);
+        advice_text(rows, ROWS, (const char *const[]) {"A", "B"}, &out);
+        text_add(&out, "%c", '\0');
+        for (uint32_t i = PAUSE; i <= PUT; i++) {
+            assert_true(!rows[i].shown || strstr((const char *) out.data, gains[i]) != NULL);
+        }
+        buf_release(&out);
+    }
 }
 
 static bool names_a_winner(const struct comparison *c)

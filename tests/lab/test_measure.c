@@ -31,7 +31,7 @@ static void begin(struct record *r, const char *engine)
 {
     struct scenario *s = scenario_of(engine);
     record_init(r, s, false);
-    r->warm_up_us = 0;
+    r->faults.warm_up_us = 0;
     scenario_release(s);
 }
 
@@ -58,6 +58,10 @@ static void event(struct record *r, uint64_t at_ms, uint8_t kind, uint32_t node,
     const struct trace_event e = {
         .time_us = at_ms * MS, .kind = kind, .node = node, .epoch = epoch, .note = note};
     record_event(r, &e);
+    if (kind == TRACE_FAULT && at_ms > 0 && note != NULL && scenario_note_harms(note)) {
+        fault_log_begin(&r->faults,
+                        (struct fault_span) {.from_us = e.time_us, .to_us = UINT64_MAX});
+    }
 }
 
 static struct logged_call *call(struct record *r, uint8_t kind, uint32_t node, uint64_t start_ms,
@@ -201,7 +205,7 @@ TEST(test_measure_times_count_from_the_fault)
     begin(&r, "raft");
     event(&r, 100, TRACE_BECAME_CANDIDATE, 1, 1, NULL);
     event(&r, 110, TRACE_BECAME_LEADER, 1, 1, NULL);
-    event(&r, 5, TRACE_FAULT, 1, 0, "cut");         /* before anything worked: the stage */
+    event(&r, 0, TRACE_FAULT, 1, 0, "cut");         /* before the clients begin: the stage */
     event(&r, 2000, TRACE_FAULT, 1, 0, "transfer"); /* moves, harms nothing */
     event(&r, 3000, TRACE_FAULT, 1, 0, "crash");
     event(&r, 3600, TRACE_BECAME_CANDIDATE, 2, 2, NULL);
@@ -372,12 +376,9 @@ TEST(test_measure_all_clients_at_one_node_are_down_unless_a_fault_explains_it)
     for (uint32_t faults = 0; faults <= 1; faults++) {
         struct record r;
         begin(&r, "paxos");
-        struct scenario s = *r.scenario;
-        s.steps = &(struct scenario_step){.kind = STEP_ISOLATE, .a = 2};
-        s.steps_count = faults;
-        r.scenario = &s;
+        r.faults.step_measured = faults;
         add_steady(&r, 0, 3000, 10);
-        for (uint32_t client = 0; client < s.clients; client++) {
+        for (uint32_t client = 0; client < r.scenario->clients; client++) {
             call(&r, SCENARIO_OP_PUT, 2, 3000, 3900, CALL_ANSWERED)->client = client;
         }
         add_steady(&r, 4000, 10000, 10);
@@ -440,7 +441,7 @@ TEST(test_measure_warm_up_is_left_out_of_every_number)
 {
     struct record r;
     begin(&r, "raft");
-    r.warm_up_us = UINT64_C(2000) * MS;
+    r.faults.warm_up_us = UINT64_C(2000) * MS;
     event(&r, 900, TRACE_BECAME_CANDIDATE, 1, 1, NULL);
     event(&r, 910, TRACE_BECAME_LEADER, 1, 1, NULL);
     event(&r, 1500, TRACE_BECAME_LEADER, 2, 2, NULL);
@@ -475,7 +476,7 @@ TEST(test_measure_warm_up_ends_before_the_first_fault)
         {"scenario 2\nlength 20s\nat 0 cut 1->2\nat 5s crash 1\n", 2000},
         {"scenario 2\nlength 4s\n", 1000},
         {"scenario 2\nlength 20s\nat 1500ms crash 1\n", 1500},
-        {"scenario 2\nlength 20s\nwhen commit 5 crash 1\n", 0},
+        {"scenario 2\nlength 20s\nwhen commit 5 crash 1\n", 2000},
         {"scenario 2\nlength 20s\nexpect answers from 3s\n", 5000},
         {"scenario 2\nlength 20s warm-up 7s\nat 1s crash 1\n", 7000},
     };

@@ -49,7 +49,7 @@ def check_page(name, sections):
 
 def test_compare_writes_page_json_and_csv_that_agree():
     file = write("short.fault", SHORT)
-    expect(sim("compare", file, "--trials", "5", "-o", path("a")), GREEN, "3 of 3 cells as expected")
+    expect(sim("compare", file, "--trials", "5", "-o", path("a")), GREEN, "15 of 15 runs as expected")
     check_page("a.html", ["short"])
     with open(path("a.json"), encoding="utf-8") as f:
         data = json.load(f)
@@ -108,7 +108,7 @@ def test_what_never_happened_is_told():
            r"never on raft: green 2/2; in 2 never: when commit 1000000 crash 2")
     file = write("jump.fault", SHORT + "at 1s clock 2 jump 1s\n")
     r = expect(sim("compare", "--real", file, "--no-output", "--trials", "1"), RED,
-           "0 of 3 cells as expected, 3 skipped; nothing was run")
+           "0 of 3 runs as expected, 3 skipped; nothing was run")
     assert r.stderr.startswith("jump will be skipped on paxos, multipaxos, raft: `at 1s clock 2"), r.stderr
 
 
@@ -141,7 +141,7 @@ def test_a_void_trial_is_an_error_and_no_sample():
     file = write("void.fault", SHORT + "require leader stays from 1s\n")
     r = expect(sim("compare", file, "-e", "multipaxos,raft", "--trials", "2", "-o", path("v"), "--details"), USAGE,
                r"(?s)not compared: a trial is void.*raft +void 2/2 \(seed 1\).*void on raft: VOID [^\n]*leader stays")
-    assert "0 of 2 cells as expected" in r.stdout, r.stdout[-300:]
+    assert "0 of 4 runs as expected" in r.stdout, r.stdout[-300:]
     cell = check_page("v.html", ["void"])["scripts"][0]["engines"][1]
     assert cell["void"] == 2 and cell["measures"]["ok"]["samples"] == [None, None], cell["measures"]["ok"]
     assert cell["measures"]["ok"]["median"] is None
@@ -180,7 +180,7 @@ def test_the_opening_tables_follow_from_the_samples():
     assert data["verdicts"][1]["rows"][0][2]["text"] == "no difference shown", data["verdicts"][1]
     assert re.fullmatch(r'Choose Basic Paxos over Raft for shorter pauses.* in "short"\.', data["verdicts"][0]["about"])
     assert "no reason to choose between Multi-Paxos and Raft" in data["verdicts"][1]["about"]
-    assert re.search(r"\nshort +\*\d+ +\d+ +\d+ ", r.stdout), r.stdout[-1500:]
+    assert re.search(r"\nshort +\*[\d-]+ +[\d-]+ +[\d-]+ ", r.stdout), r.stdout[-1500:]
 
 
 def test_higher_throughput_wins():
@@ -204,7 +204,7 @@ def test_few_trials_give_no_verdict():
 
 def test_every_standard_situation_has_its_numbers():
     r = expect(sim("compare", "--situations", "--trials", "1", "--nodes", "4", "-o", path("s")), GREEN,
-               r"All 30 runs passed: no lost write or stale read\.\n.*\n30 of 30 cells as expected\n$")
+               r"All 30 runs passed: no lost write or stale read\.\n.*\n30 of 30 runs as expected\n$")
     assert "five-regions-fixed-leader keeps its 5 nodes" in r.stderr, r.stderr
     assert path("s.html") in r.stdout and "\non 4 nodes " in r.stdout, r.stdout
     assert "REAL=1" in r.stderr and r.stderr.count("keeps its") == 3, r.stderr
@@ -274,7 +274,7 @@ def test_void_trials_are_not_counted_as_red():
 def test_lossy_links_holds_over_tcp_and_keeps_the_leader_with_datagrams():
     text = sim("run", "lossy-links", "-e", "raft", "--print").stdout.replace("engine raft", "engine any")
     strict = re.sub(r"within \d+", "within 2", text) + "require leader stays from 3s\n"
-    expect(sim("compare", write("datagrams.fault", strict), "--trials", "1", "--no-output"), GREEN, "3 of 3 cells")
+    expect(sim("compare", write("datagrams.fault", strict), "--trials", "1", "--no-output"), GREEN, "3 of 3 runs")
     # These are the links that real processes get, where a stall can outlast the election timeout.
     tcp = re.sub(r"require count reordered.*\n", "", text).replace("loss 5%", "loss 5% reorder off")
     expect(sim("compare", write("tcp.fault", tcp), "-e", "raft", "--trials", "6", "-o", path("tcp")), GREEN)
@@ -350,7 +350,7 @@ def test_interrupted_comparison_says_what_was_done():
     process.send_signal(signal.SIGINT)
     out, _ = process.communicate(timeout=120)
     assert process.returncode == INTERRUPTED, (process.returncode, out[-500:])
-    assert re.search(r"cells as expected, \d+ skipped; interrupted", out), out[-500:]
+    assert re.search(r"runs as expected, \d+ skipped; interrupted", out), out[-500:]
     assert "wins by" not in out, out[:2500]
     with open(path("f.csv"), encoding="utf-8", newline="") as f:
         verdicts = {row["verdict"] for row in csv.DictReader(f)}
@@ -383,7 +383,7 @@ def real(*args):
 
 def test_real_comparison_is_safe_on_every_engine():
     file = write("short.fault", SHORT)
-    expect(real(file, "--trials", "1", "-o", path("h")), GREEN, "3 of 3 cells as expected")
+    expect(real(file, "--trials", "1", "-o", path("h")), GREEN, "3 of 3 runs as expected")
     check_page("h.html", ["short"])
     with open(path("h.json"), encoding="utf-8") as f:
         data = json.load(f)

@@ -44,7 +44,7 @@ def test_cluster_serves_without_a_minority_and_keeps_its_keys(engine: str, nodes
 
 def test_comparison_under_faults_loses_no_write_on_any_engine() -> None:
     result = sim("compare", write("faults.fault", FAULTS), "--real", "--trials", 1, "-o", path("report"))
-    expect(result, GREEN, "3 of 3 cells as expected")
+    expect(result, GREEN, "3 of 3 runs as expected")
     report = json.loads(Path(path("report.json")).read_text())
     cells = report["scripts"][0]["engines"]
     assert report["back_end"] == "processes" and [cell["engine"] for cell in cells] == ENGINES

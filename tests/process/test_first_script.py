@@ -162,3 +162,54 @@ def test_pause_that_began_in_the_warm_up_says_so():
 def test_default_clients_get_no_advice_to_change_them():
     file = write("first.fault", "length 8s\nat 3s isolate follower for 4s\n")
     assert "sticky" not in expect(sim("run", file, "-e", "raft"), GREEN).stdout
+
+
+def screen(text, *flags, trials=1):
+    """Returns the screen of a comparison on one line."""
+    result = sim("compare", write("first.fault", text), "--trials", trials, "-o", path("first"), *flags)
+    return " ".join(expect(result, GREEN).stdout.split())
+
+
+def test_runs_that_lost_different_nodes_have_no_winner():
+    roles = "length 6s\nclients 4 think 200ms probes on\nat 2s isolate leader\nat 5s isolate leader\n"
+    text = screen(roles, trials=6)
+    assert "first unequal unequal unequal" in text and "Name the nodes" in text and "cannot be ranked" in text
+    assert "unequal" not in screen(roles.replace("leader", "1", 1).replace("leader", "2"))
+
+
+@pytest.mark.parametrize(
+    ("lines", "said"),
+    [
+        ("clients 2 rate 4000", "never sent"),
+        ("expect median within 1us", "`expect median within 1us`"),
+        ("expect leader 2", "`expect leader 2`"),
+        ("nodes 7 spare 2", " 5 nodes"),
+        ("scenario 2", "script version 2"),
+    ],
+)
+def test_run_and_compare_say_what_was_not_done(lines, said):
+    for text, wanted in (f"{lines}\nlength 1s\n", True), ("clients 16 rate 100\nlength 1s\n", False):
+        assert (said in screen(text, "-e", "paxos")) == wanted
+        assert (said in expect(sim("run", path("first.fault"), "-e", "paxos"), GREEN).stdout) == wanted
+
+
+def test_a_run_without_reads_claims_nothing_about_them():
+    assert "passed: no lost write." in screen("length 1s\nmix put 1\n")
+    assert "stale" not in json.loads(Path(path("first.json")).read_text())["answer"]["safety"]
+
+
+def test_a_lossy_network_is_a_fault_whose_pauses_are_measured():
+    assert re.search(r" first \d+ \d+ \d+ ", screen("length 2s\nnetwork loss 5%\n"))
+
+
+def test_a_condition_ends_the_warm_up_when_it_comes_true():
+    screen("length 8s\nclients 2\nwhen writes 10 crash follower for 1s\n", "-e", "raft")
+    [data] = json.loads(Path(path("first.json")).read_text())["scripts"]
+    assert 0 < data["warm_up_us"] == data["engines"][0]["profile"]["faults"][0][0] < 2e6
+
+
+def test_only_pauses_that_vary_are_a_range():
+    calm = "length 4s\nclients 2 probes on\n"
+    low, high = re.search(r" first (\d+00)-(\d+00) ", screen(calm + "at 2s isolate leader", "-e", "raft", trials=10)).groups()
+    assert 400 <= int(low) < int(high) <= 1500
+    assert re.search(r" first \d+ ", screen(calm, "-e", "raft", trials=10))

@@ -72,7 +72,7 @@ def test_outcome_keeps_its_words_and_exit_codes(name):
     assert re.fullmatch(first_line, expect(sim("run"), run_code).stdout.splitlines()[0])
     as_expected = compare_code == GREEN
     result = sim("compare", "--trials", "1", "-o", path("outcome"))
-    expect(result, compare_code, f"\n{int(as_expected)} of 1 cells as expected\n$")
+    expect(result, compare_code, f"\n{int(as_expected)} of 1 run as expected\n$")
     [cell] = json.loads(Path(path("outcome.json")).read_text())["scripts"][0]["engines"]
     assert (cell["verdict"], cell["as_expected"]) == (verdict, as_expected)
     counted = {key for key in ("died", "red", "undecided", "void", "missed") if cell[key] > 0}

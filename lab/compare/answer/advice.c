@@ -62,35 +62,33 @@ static void put_gain(const struct advice_row *row, uint32_t side, struct buf *ou
 }
 
 /* At a fixed rate of calls, more answers only repeat that fewer calls failed. */
-static bool is_named(const struct advice_row *row, uint32_t side, uint32_t others)
+static bool only_repeats(const struct advice_row *row, uint32_t side)
 {
-    bool repeats = row->situation.measure == MEASURE_THROUGHPUT && others > 0 &&
-                   row->means[side] < 2 * row->means[1 - side];
-    return advice_wins(row, side) && !repeats;
+    return row->situation.measure == MEASURE_THROUGHPUT &&
+           row->means[side] < 2 * row->means[1 - side];
 }
 
-/* `hasty` is the result with a short election timeout, or NULL. */
-static void describe(const struct advice_row *rows, uint32_t count, uint32_t side,
-                     const struct advice_row *hasty, char gains[GAINS_SIZE])
+/* Names the measures that a side wins, or unless they must be `proven`, those in which it leads. */
+static void describe(const struct advice_row *rows, uint32_t count, bool proven, uint32_t side,
+                     char gains[GAINS_SIZE])
 {
     const struct advice_row *won[SITUATION_MEASURES];
     uint32_t wins = 0;
     struct buf text;
     ASSERT(count <= SITUATION_MEASURES);
-    for (uint32_t i = 0; i < count; i++) {
-        if (is_named(&rows[i], side, wins)) {
-            won[wins++] = &rows[i];
+    for (const struct advice_row *row = rows; row < rows + count; row++) {
+        bool better = proven ? advice_wins(row, side) : advice_leads(row, side);
+        if (better && (wins == 0 || !only_repeats(row, side))) {
+            won[wins++] = row;
         }
     }
     buf_init(&text, GAINS_SIZE - 1);
+    if (wins > 0 && !proven) {
+        text_add(&text, "perhaps ");
+    }
     for (uint32_t i = 0; i < wins; i++) {
         text_add(&text, "%s", joint(i, wins, " and "));
         put_gain(won[i], side, &text);
-    }
-    bool outlasts_election = wins > 0 && won[0]->situation.kind == SITUATION_ELECTION &&
-                             won[0]->situation.measure == MEASURE_PAUSE;
-    if (outlasts_election && hasty != NULL && !advice_wins(hasty, side)) {
-        text_add(&text, " (depending on the election timeout)");
     }
     (void) snprintf(gains, GAINS_SIZE, "%.*s", (int) text.size,
                     text.size > 0 ? (const char *) text.data : "");
@@ -98,19 +96,16 @@ static void describe(const struct advice_row *rows, uint32_t count, uint32_t sid
 }
 
 /* Judges the rows of one script. */
-static void find(const struct advice_row *rows, uint32_t count, const struct advice_row *hasty,
-                 struct finding *f)
+static void find(const struct advice_row *rows, uint32_t count, struct finding *f)
 {
     f->situation = &rows[0].situation;
     for (uint32_t side = 0; side < SIDES; side++) {
-        describe(rows, count, side, hasty, f->gains[side]);
+        describe(rows, count, true, side, f->gains[side]);
     }
     /* Even a lead that the trials do not prove is a reason to recommend neither side. */
     for (uint32_t side = 0; side < SIDES; side++) {
-        for (uint32_t i = 0; i < count && f->gains[side][0] == '\0'; i++) {
-            if (advice_leads(&rows[i], side)) {
-                f->gains[1 - side][0] = '\0';
-            }
+        if (f->gains[side][0] == '\0' && f->gains[1 - side][0] != '\0') {
+            describe(rows, count, false, side, f->gains[side]);
         }
     }
 }
@@ -118,12 +113,6 @@ static void find(const struct advice_row *rows, uint32_t count, const struct adv
 static struct findings find_all(const struct advice_row *rows, uint32_t count)
 {
     struct findings all = {xcalloc(count + 1, sizeof *all.at), 0};
-    const struct advice_row *hasty = NULL;
-    for (uint32_t i = 0; i < count; i++) {
-        if (rows[i].situation.kind == SITUATION_SHORT_TIMEOUT && rows[i].judged) {
-            hasty = &rows[i];
-        }
-    }
     for (uint32_t from = 0, to = 1; from < count; from = to++) {
         const struct situation *first = &rows[from].situation;
         while (to < count && rows[to].situation.script == first->script &&
@@ -131,7 +120,7 @@ static struct findings find_all(const struct advice_row *rows, uint32_t count)
             to++;
         }
         if (first->noun != NULL) {
-            find(rows + from, to - from, hasty, &all.at[all.count++]);
+            find(rows + from, to - from, &all.at[all.count++]);
         }
     }
     return all;

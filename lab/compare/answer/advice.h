@@ -2,8 +2,8 @@
  * advice.h - puts into sentences when to choose which of two engines.
  *
  * All measures of a script are judged together. An engine is recommended for a script only if it
- * wins a measure there, and the other engine leads in none. If each wins a measure, the advice
- * names both and recommends neither.
+ * wins a measure there, and the other engine leads in none. Otherwise the advice names the win and
+ * the other engine's lead, and recommends neither. It never leaves out a win.
  */
 #ifndef SYNOD_LAB_COMPARE_ANSWER_ADVICE_H
 #define SYNOD_LAB_COMPARE_ANSWER_ADVICE_H
@@ -16,8 +16,7 @@ enum { ADVICE_PERCENT = 10, ADVICE_PAUSE_US = 50000, ADVICE_FAILED_POINTS = 1 };
 /* How two engines, the sides 0 and 1, did in a situation. */
 struct advice_row {
     struct situation situation;
-    bool judged; /* If it is false, the rest is zero. */
-    double means[2];
+    double means[2]; /* Both are 0 if the trials allow no verdict. */
     bool shown; /* The confidence interval of the difference excludes zero. */
 };
 

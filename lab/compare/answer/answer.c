@@ -71,6 +71,7 @@ static const char *runs(uint32_t count)
 static void say_safety(const struct comparison *c, struct buf *out)
 {
     const struct safety s = safety_of(c);
+    const char *other = s.failed + s.stuck + s.unchecked > 0 ? "other " : "";
     char writes[TABLE_NUMBER_MAX];
     char reads[TABLE_NUMBER_MAX];
     char checked[TABLE_NUMBER_MAX];
@@ -93,18 +94,30 @@ static void say_safety(const struct comparison *c, struct buf *out)
                               "NOT SAFE: %u of %s %s had a stale or impossible answer (%s reads in "
                               "all), and %.0f of %s acknowledged writes are known to be lost.",
                               s.unlinearizable, checked, runs(s.checked), reads, s.lost, writes));
+    } else if (s.checked > 0 && s.reads == 0) {
+        text_add(out,
+                 "In %s %s%s with %s acknowledged writes, the final reads showed no lost write.",
+                 checked, other, runs(s.checked), writes);
     } else if (s.checked > 0) {
         ERR_IGNORE(buf_printf(out,
                               "In %s %s%s with %s acknowledged writes and %s reads, no read showed "
                               "a lost write or a stale value.",
-                              checked, s.failed + s.stuck + s.unchecked > 0 ? "other " : "",
-                              runs(s.checked), writes, reads));
+                              checked, other, runs(s.checked), writes, reads));
     } else {
         ERR_IGNORE(buf_printf(out, "No run shows that writes and reads are safe."));
     }
     if (s.missed > 0) {
         ERR_IGNORE(buf_printf(out, " %u %s missed an `expect` line.", s.missed, runs(s.missed)));
     }
+}
+
+/* Claims only what the clients have tried. */
+static const char *passed_checks(const struct safety *s)
+{
+    if (s->reads == 0) {
+        return s->writes > 0 ? ": no lost write" : "";
+    }
+    return s->writes > 0 ? ": no lost write or stale read" : ", without any write";
 }
 
 /* Says it in one line if all is well. */
@@ -116,15 +129,24 @@ static void say_passed(const struct comparison *c, struct buf *out)
     if (c->wrong > 0 || c->stopped || s.checked == 0 || s.lost > 0) {
         say_safety(c, out);
     } else if (s.checked == 1) {
-        text_add(out, "The run passed: no lost write or stale read.");
+        text_add(out, "The run passed%s.", passed_checks(&s));
     } else {
-        text_add(out, "All %s runs passed: no lost write or stale read.", checked);
+        text_add(out, "All %s runs passed%s.", checked, passed_checks(&s));
     }
 }
 
 /* ---- How to read the numbers ---- */
 
-enum note { NOTE_STRANDED, NOTE_STICKY_STRANDED, NOTE_PROBED, NOTE_ESTIMATED, NOTES };
+enum note {
+    NOTE_STRANDED,
+    NOTE_STICKY_STRANDED,
+    NOTE_PROBED,
+    NOTE_ESTIMATED,
+    NOTE_UNSENT,
+    NOTE_UNEQUAL,
+    NOTE_UNCHECKED,
+    NOTES,
+};
 
 static const char *const NOTE_TEXTS[NOTES] = {
     [NOTE_STRANDED] = "clients spent most of a fault waiting at an unreachable node, so few calls "
@@ -137,6 +159,11 @@ static const char *const NOTE_TEXTS[NOTES] = {
                     "per operation.",
     [NOTE_ESTIMATED] = "no probes measured the pauses, and the downtime is an estimate. `probes "
                        "on` in the line `clients` measures both.",
+    [NOTE_UNSENT] = "part of the `rate` was never sent, because no client was free. Latency and "
+                    "failed calls then look too low, so add clients.",
+    [NOTE_UNEQUAL] = "some runs lost more nodes at once than others, so no engine wins. A role "
+                     "such as `leader` can fall on a node that is away already. Name the nodes by "
+                     "their numbers instead.",
 };
 
 static bool note_applies(const struct comparison *c, uint32_t script, enum note note)
@@ -148,14 +175,41 @@ static bool note_applies(const struct comparison *c, uint32_t script, enum note 
         trials[sticky ? NOTE_STICKY_STRANDED : NOTE_STRANDED] += cell->stranded;
         trials[NOTE_PROBED] += cell->probed;
         trials[NOTE_ESTIMATED] += cell->estimated;
+        trials[NOTE_UNSENT] += compare_lacks_clients(cell);
+        trials[NOTE_UNEQUAL] += cell->unequal;
     }
     return trials[note] > 0;
+}
+
+/* Names each engine's skipped `expect` lines, unless its previous script had the same ones. */
+static void say_unchecked(const struct comparison *c, struct buf *out)
+{
+    for (uint32_t e = 0; e < c->options->engines_count; e++) {
+        const char *said = "";
+        for (uint32_t s = 0; s < c->options->scripts_count; s++) {
+            const struct compare_cell *cell = compare_cell(c, s, e);
+            if (cell->unchecked == NULL || strcmp(cell->unchecked, said) == 0) {
+                continue;
+            }
+            if (c->options->classic) {
+                text_add(out, "With --classic, `expect` lines are not checked.");
+                return;
+            }
+            said = cell->unchecked;
+            text_add(out, "%s%s was not held to %s.", out->size > 0 ? " " : "",
+                     ranking_title(cell->engine), said);
+        }
+    }
 }
 
 /* Replaces `out` with the note and the scripts that it is about. Returns whether there are any. */
 static bool say_note(const struct comparison *c, enum note note, struct buf *out)
 {
     buf_clear(out);
+    if (note == NOTE_UNCHECKED) {
+        say_unchecked(c, out);
+        return out->size > 0;
+    }
     for (uint32_t s = 0; s < c->options->scripts_count; s++) {
         if (note_applies(c, s, note)) {
             ERR_IGNORE(buf_printf(out, "%s%s, ", out->size == 0 ? "In " : "",
@@ -288,7 +342,7 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
     struct buf text;
     struct table t;
     if (standard && !c->options->brief) {
-        make_table(c, r, "Other situations, each at its own load", SITUATION_SHORT_TIMEOUT, &t);
+        make_table(c, r, "Other situations, each at its own load", SITUATION_OTHER, &t);
         print_table(&t, out, width, colour);
     }
     width = c->options->engines_count <= 3 ? (uint32_t) u64_min(width, SCREEN_COLUMNS) : width;
@@ -301,8 +355,8 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
     buf_init(&text, TEXT_MAX);
     say_throughput(r, &text);
     print_paragraph(buf_bytes(&text), out, width);
-    for (enum note note = 0; note < NOTES && !standard; note++) {
-        if (say_note(c, note, &text)) {
+    for (enum note note = 0; note < NOTES; note++) {
+        if ((!standard || note == NOTE_UNEQUAL) && say_note(c, note, &text)) {
             print_paragraph(buf_bytes(&text), out, width);
         }
     }
@@ -324,7 +378,7 @@ static void put_throughput(const struct comparison *c, const struct compare_cell
 {
     const struct measured *first = compare_trial(c, cell, 0);
     uint64_t step_us = first->bucket_us;
-    uint64_t from_us = scenario_warm_up_us(&cell->script->scenario) * 3 / 4;
+    uint64_t from_us = first->warm_up_us * 3 / 4;
     for (uint64_t bucket = from_us / step_us; bucket < first->buckets; bucket++) {
         double ok = 0;
         for (uint32_t i = 0; i < cell->count; i++) {
@@ -340,14 +394,15 @@ static void put_throughput(const struct comparison *c, const struct compare_cell
 static void put_picture(const struct comparison *c, uint32_t script, struct json *j)
 {
     const struct scenario *s = &c->options->scripts[script].scenario;
+    const struct measured *m = compare_trial(c, compare_cell(c, script, 0), 0);
     json_begin_object(j, "picture");
     json_text(j, "about", bytes_str(s->about));
     json_begin_array(j, "marks");
-    for (uint32_t i = 0; i < s->steps_count; i++) {
+    for (uint32_t i = 0; i < m->spans_count; i++) {
         json_begin_array(j, NULL);
-        json_u64(j, NULL, s->steps[i].at_us);
-        json_u64(j, NULL, s->steps[i].at_us + s->steps[i].for_us);
-        json_text(j, NULL, bytes_str(situation_mark(&s->steps[i])));
+        json_u64(j, NULL, m->spans[i].from_us);
+        json_u64(j, NULL, m->spans[i].to_us);
+        json_text(j, NULL, bytes_str(situation_mark(&m->spans[i])));
         json_end_array(j);
     }
     json_end_array(j);

@@ -9,8 +9,13 @@
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "lab/compare/cost_run.h"
+#include "lab/scenario/scenario_version.h"
 
 enum { TEXT_MAX = 1024 };
+
+/* Pauses are shown as a range if the longest run exceeds the shortest by this time and this share.
+ * Fewer runs than RANGE_RUNS_MIN would show too little of that range. */
+enum { RANGE_US = 150000, RANGE_PERCENT = 25, RANGE_RUNS_MIN = 10 };
 
 struct group {
     const char *title;
@@ -92,6 +97,28 @@ static int8_t sign_of(const struct ranking *r, uint32_t script, const struct gro
     return 0;
 }
 
+static double rough_ms(double us)
+{
+    double step_ms = us < 100000 ? 10 : 100;
+    return round(us / 1000 / step_ms) * step_ms;
+}
+
+/* Returns whether the pauses vary too much for their mean to describe a run. */
+static bool pause_range(const struct comparison *c, const struct compare_cell *cell,
+                        double ret_ms[2])
+{
+    double least_us = NAN;
+    double most_us = NAN;
+    for (uint32_t i = 0; i < cell->count; i++) {
+        least_us = fmin(least_us, compare_trial(c, cell, i)->values[MEASURE_PAUSE]);
+        most_us = fmax(most_us, compare_trial(c, cell, i)->values[MEASURE_PAUSE]);
+    }
+    ret_ms[0] = rough_ms(least_us);
+    ret_ms[1] = rough_ms(most_us);
+    return cell->count >= RANGE_RUNS_MIN &&
+           most_us - least_us >= fmax(RANGE_US, least_us * RANGE_PERCENT / 100);
+}
+
 static void add_engine(const struct ranking *r, const struct situation *s, uint32_t engine,
                        struct groups groups, struct table *t)
 {
@@ -105,8 +132,13 @@ static void add_engine(const struct ranking *r, const struct situation *s, uint3
     for (uint32_t i = 0; i < groups.count; i++) {
         const struct group *g = &groups.at[i];
         int8_t sign = sign_of(r, s->script, g, engine);
-        struct table_cell *to = set_number(t, 1 + (i * c->options->engines_count) + engine, g,
-                                           compare_mean(c, cell, g->measure), screen_mark(sign));
+        uint32_t column = 1 + (i * c->options->engines_count) + engine;
+        double mean = compare_mean(c, cell, g->measure);
+        double range_ms[2];
+        struct table_cell *to = set_number(t, column, g, mean, screen_mark(sign));
+        if (g->measure == MEASURE_PAUSE && !isnan(mean) && pause_range(c, cell, range_ms)) {
+            (void) table_set(t, column, "%s%.0f-%.0f", screen_mark(sign), range_ms[0], range_ms[1]);
+        }
         if (cell->missed > 0) {
             to->tone = TONE_BAD;
         } else if (sign != 0) {
@@ -148,8 +180,9 @@ static void say_title(const struct ranking *r, struct buf *out)
         table_number(first->rate, rate);
         text_add(out, "faults at %s calls/s, ", rate);
     } else if (o->scripts_count == 1) {
-        text_add(out, "%u node%s, %u client%s, ", first->nodes, first->nodes == 1 ? "" : "s",
-                 first->clients, first->clients == 1 ? "" : "s");
+        uint32_t members = scenario_founders(first);
+        text_add(out, "%u node%s, %u client%s, %s", members, members == 1 ? "" : "s",
+                 first->clients, first->clients == 1 ? "" : "s", scenario_rules(first)->label);
     }
     if (o->run.trials == 1) {
         text_add(out, "one run each");
@@ -168,8 +201,12 @@ void screen_faults(const struct ranking *r, struct table *t)
     table_init(t, (const char *) text.data);
     add_scripts(r, (struct groups) {FAULTS, ARRAY_SIZE(FAULTS)}, t);
     buf_clear(&text);
-    text_add(&text, "In a pause, no node answers a write. Calls count if they begin during the "
-                    "fault, at a node that can reach a majority.");
+    text_add(&text, "In a pause, no node answers a write.");
+    if (o->run.trials >= RANGE_RUNS_MIN) {
+        text_add(&text, " If pauses vary widely, their rounded range replaces the mean.");
+    }
+    text_add(&text,
+             " Calls count if they begin during a fault, at a node that can reach a majority.");
     if (situation_is_standard(o)) {
         text_add(&text, " They time out after 500 ms. The 2 of 5 include the leader, which in "
                         "Basic Paxos means node 1. A dash: nothing to measure.");
@@ -182,7 +219,7 @@ void screen_faults(const struct ranking *r, struct table *t)
     }
     if (r->judges) {
         text_add(&text, " " SCREEN_MARKS_TEXT, ranking_title(o->engines[r->reference]));
-        text_add(&text, " Other gaps may be chance or our settings.");
+        text_add(&text, " Other gaps may be chance.");
     }
     table_note(t, "%.*s", (int) text.size, (const char *) text.data);
     buf_release(&text);

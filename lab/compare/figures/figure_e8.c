@@ -107,7 +107,8 @@ static void show(struct figure *f)
         const struct outage o = {.graph = g, .election_us = 500000, .lasts_us = MINUTE_US};
         (void) snprintf(columns, sizeof columns, "%s*", outage_title(g));
         (void) snprintf(column, sizeof column, "%s, 500 ms", outage_title(g));
-        (void) snprintf(title, sizeof title, "Downtime by election time-out, %s", outage_title(g));
+        (void) snprintf(title, sizeof title, "Longest gap by election time-out, %s",
+                        outage_title(g));
         experiment_grid(e, "*", columns, down,
                         figure_table(f, title,
                                      "The longest time without an answered write, median of the "
@@ -122,7 +123,7 @@ static void show(struct figure *f)
                      "clients call any node and wait: if the leader stays at one end of the chain, "
                      "clients at the other end time out, which costs more than leader changes "
                      "do."));
-    experiment_plot(e, PLOT_BARS, "Downtime, election time-out 500 ms", "*", "*, 500 ms", down,
+    experiment_plot(e, PLOT_BARS, "Longest gap, election time-out 500 ms", "*", "*, 500 ms", down,
                     &f->plots);
     figure_finding(f, "The two protocols mirror each other: classic Raft never recovers from the "
                       "constrained election but survives the quorum loss, and classic Multi-Paxos "

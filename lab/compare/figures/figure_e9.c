@@ -79,7 +79,7 @@ static void show(struct figure *f)
         const char *title, *note;
     } tables[] = {
         {{OUTAGE_ELECTIONS, .stat = STAT_MAX, .good_max = 4},
-         "Live or not: longest downtime, in election time-outs",
+         "Live or not: longest gap, in election time-outs",
          "The longest time without an answered write, the worst of the trials. Green: at most 4."},
         {{OUTAGE_DEAD, .stat = STAT_MEAN, .good_max = 0.01},
          "Down for good",

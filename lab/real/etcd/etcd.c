@@ -183,6 +183,11 @@ int etcd_supports(const struct scenario *s, const struct real_options *options, 
 
 void etcd_drop_expectations(struct scenario *s)
 {
+    static const char *const dropped[] = {"available", "writes", "leaders",
+                                          "settled",   "leader", "median"};
+    for (size_t i = 0; i < ARRAY_SIZE(dropped); i++) {
+        scenario_list_expectation(s, dropped[i], s->unchecked);
+    }
     uint32_t kept = 0;
     for (uint32_t i = 0; i < s->requirements_count; i++) {
         const struct scenario_requirement q = s->requirements[i];

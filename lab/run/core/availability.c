@@ -5,7 +5,9 @@
 
 #include <stdio.h>
 
+#include "lab/run/catch_up.h"
 #include "lab/run/core/run_outage.h"
+#include "lab/run/fault_log.h"
 #include "lab/scenario/site.h"
 
 enum { TOTAL_LOSS = 10000 };
@@ -24,20 +26,22 @@ void availability_fault(struct availability *a, uint32_t node, const struct scen
     uint64_t delay_us =
         (uint64_t) step->amount * (step->kind == STEP_DISK_SLOW ? s->log_disk.max : 1);
     uint64_t until_us = step->for_us == 0 ? UINT64_MAX : run_now(a->run) + step->for_us;
-    until_us = delay_us >= delay_limit_us(s) ? until_us : 0;
     if (step->kind == STEP_SLOW) {
         a->slow_until_us[node] = until_us;
+        a->turn_us[node] = delay_us;
     } else if (step->kind == STEP_DISK_DELAY || step->kind == STEP_DISK_SLOW) {
         a->slow_disk_until_us[node] = until_us;
+        a->sync_us[node] = delay_us;
     }
 }
 
-static bool works(const struct availability *a, uint32_t node, uint64_t now)
+static bool works(const struct availability *a, uint32_t node, uint64_t now, uint64_t limit_us)
 {
     const struct run *r = a->run;
     return r->nodes[node].up && run_is_member(r, node) &&
-           r->outages->stall.frozen_until_us[node] <= now && a->slow_until_us[node] <= now &&
-           a->slow_disk_until_us[node] <= now;
+           r->outages->stall.frozen_until_us[node] <= now &&
+           (a->slow_until_us[node] <= now || a->turn_us[node] < limit_us) &&
+           (a->slow_disk_until_us[node] <= now || a->sync_us[node] < limit_us);
 }
 
 void availability_link_changes(struct availability *a, uint32_t from, uint32_t to)
@@ -49,26 +53,25 @@ void availability_link_changes(struct availability *a, uint32_t from, uint32_t t
     }
 }
 
-/* Returns how long a message may take, or the limit if none arrives. */
+/* Returns how long a message may take, or more than any limit if none arrives. */
 static uint64_t one_way_us(const struct availability *a, uint32_t from, uint32_t to, uint64_t now)
 {
     const struct scenario *s = a->run->scenario;
     const struct link_state *link = &a->run->links[from][to];
     const struct link_backlog *backlog = &a->backlogs[from][to];
     if (link->cut || link->loss_permyriad == TOTAL_LOSS || link->clog_until_us > now) {
-        return delay_limit_us(s);
+        return UINT64_MAX / 2;
     }
     return u64_max(link->delay.max, backlog->until_us > now ? backlog->delay_us : 0) +
            sites_delay_us(&s->sites, from, to);
 }
 
-static bool exchange(const struct availability *a, uint32_t node, uint32_t peer, uint64_t now)
+static uint64_t trip_us(const struct availability *a, uint32_t node, uint32_t peer, uint64_t now)
 {
-    return one_way_us(a, node, peer, now) + one_way_us(a, peer, node, now) <
-           delay_limit_us(a->run->scenario);
+    return one_way_us(a, node, peer, now) + one_way_us(a, peer, node, now);
 }
 
-static uint32_t connected_nodes(const struct availability *a, uint64_t now)
+static uint32_t connected_nodes(const struct availability *a, uint64_t now, uint64_t limit_us)
 {
     const struct run *r = a->run;
     uint32_t voters = 0;
@@ -76,13 +79,13 @@ static uint32_t connected_nodes(const struct availability *a, uint64_t now)
     uint32_t connected = 0;
     for (uint32_t node = 1; node <= r->scenario->nodes; node++) {
         voters |= run_votes(run_member(r, node)) ? 1U << node : 0;
-        working |= works(a, node, now) ? 1U << node : 0;
+        working |= works(a, node, now, limit_us) ? 1U << node : 0;
     }
     for (uint32_t node = 1; node <= r->scenario->nodes; node++) {
         int reached = 0;
         for (uint32_t peer = 1; peer <= r->scenario->nodes; peer++) {
             reached += (voters & working & 1U << peer) != 0 &&
-                       (peer == node || exchange(a, node, peer, now));
+                       (peer == node || trip_us(a, node, peer, now) < limit_us);
         }
         connected |= reached > __builtin_popcount(voters) / 2 ? 1U << node : 0;
     }
@@ -128,9 +131,32 @@ static void end_stretch(struct availability *a)
     a->changed_us = run_now(r);
 }
 
+static void record_who_is_away(const struct availability *a, uint64_t now)
+{
+    const struct run *r = a->run;
+    struct fault_log *log = r->hooks->faults;
+    uint32_t away = 0;
+    for (uint32_t node = 1; node <= r->scenario->nodes && log->count > 0; node++) {
+        away += run_votes(run_member(r, node)) && (a->reaching & 1U << node) == 0;
+    }
+    log->away_max = (uint32_t) u64_max(log->away_max, away);
+    if (r->hooks->catch_up != NULL) {
+        catch_up_present(r->hooks->catch_up, a->reaching, log->step_measured, now);
+    }
+}
+
 void availability_update(struct availability *a)
 {
-    uint32_t connected = connected_nodes(a, run_now(a->run));
+    const struct scenario *s = a->run->scenario;
+    uint64_t now = run_now(a->run);
+    uint32_t connected = connected_nodes(a, now, delay_limit_us(s));
+    a->reaching = connected;
+    if (a->run->hooks->faults != NULL && now < a->run->length_us) {
+        if (delay_limit_us(s) != s->timeout_us) {
+            a->reaching = connected_nodes(a, now, s->timeout_us);
+        }
+        record_who_is_away(a, now);
+    }
     if (connected != a->connected) {
         end_stretch(a);
         a->connected = connected;
@@ -163,7 +189,8 @@ void availability_call(struct availability *a, uint32_t client, struct awaited_c
     }
     a->tried = true;
     if (r->hooks->calls != NULL) {
-        call_log_newest(r->hooks->calls, client)->had_majority = is_connected(a, call.node);
+        call_log_newest(r->hooks->calls, client)->had_majority =
+            (a->reaching & 1U << call.node) != 0;
     }
 }
 

@@ -35,10 +35,12 @@ struct link_backlog {
 struct availability {
     struct run *run;
     struct awaited_call calls[SCENARIO_CLIENTS_MAX];
-    /* Until then, one turn or one sync of each node takes longer than anybody waits. */
+    /* Until then, one turn or one sync of each node takes turn_us or sync_us. */
     uint64_t slow_until_us[SCENARIO_NODES_MAX + 1], slow_disk_until_us[SCENARIO_NODES_MAX + 1];
+    uint64_t turn_us[SCENARIO_NODES_MAX + 1], sync_us[SCENARIO_NODES_MAX + 1];
     struct link_backlog backlogs[SCENARIO_NODES_MAX + 1][SCENARIO_NODES_MAX + 1]; /* from, to */
     uint32_t connected;   /* the nodes that can reach a majority */
+    uint32_t reaching;    /* `connected` for the measures, which no `expect` line may change */
     uint64_t changed_us;  /* when `connected` last changed */
     uint64_t stranded_us; /* how long all clients together have waited at other nodes since then */
     uint32_t failed;      /* the connected nodes at which a call has failed */

@@ -200,7 +200,8 @@ struct workload *probes_new(struct run *r)
     }
     struct probes *p = workload_new(r, &OPS, sizeof *p);
     p->measure = s->probes == SWITCH_ON;
-    p->from_us = scenario_warm_up_us(s) - u64_min(scenario_warm_up_us(s), run_elections(r, 1));
+    uint64_t warm_up_us = scenario_warm_up_min_us(s);
+    p->from_us = warm_up_us - u64_min(warm_up_us, run_elections(r, 1));
     p->interval_us =
         u64_min(s->options[OPTION_HEARTBEAT], limit_us != 0 ? limit_us / 2 : UINT64_MAX);
     p->interval_us = u64_max(p->interval_us, INTERVAL_MIN_US);
