@@ -107,6 +107,7 @@ static ssize_t read_block(int fd, uint8_t *data, size_t size, uint64_t offset)
         }
         if (last) {
             no_retry_until_ms = now_ms() + NO_RETRY_MS;
+            errno = EIO;
             return got;
         }
         (void) usleep(PAUSE_MS * 1000); /* A signal only brings the next try forward. */

@@ -54,7 +54,9 @@ def prepared(nodes, store):
     storage = SETTINGS["storage"] | {"log": store}
     limits = SETTINGS["limits"] | {"values_cache_bytes": 0}
     with Cluster(nodes=nodes, sections=SETTINGS | {"storage": storage, "limits": limits}) as c:
-        subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", f"{c.dir}/bad.so", "-"], input=PRELOAD.encode(), check=True)
+        subprocess.run(
+            ["cc", "-shared", "-fPIC", "-xc", "-o", f"{c.dir}/bad.so", "-"], input=PRELOAD.encode(), check=True
+        )
         fill(c, KEYS)
         fill(c, LATE)
         c.save_data(Path(c.dir, "saved"))
