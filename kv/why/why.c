@@ -607,7 +607,14 @@ static bool explain_link(struct findings *list, const char *who, const struct wh
                      "that on all nodes, to ten round trips",
                      why_name(m, list->arena), round_trip_of(list->arena, m), election_us / 1000);
     }
-    return m->saturated || too_long;
+    const bool misnamed = m->fallback_address[0] != '\0';
+    if (misnamed) {
+        findings_add(list, FINDING_WARNING, who,
+                     "%.300s does not lead to %s, which answers at %.60s; if this lasts, correct "
+                     "the name in DNS",
+                     m->peer, why_name(m, list->arena), m->fallback_address);
+    }
+    return m->saturated || too_long || misnamed;
 }
 
 static void explain_present(struct inquiry *in, const Api__ConfigurationMember *self,
