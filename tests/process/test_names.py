@@ -6,16 +6,18 @@ import contextlib
 import ctypes
 import functools
 import multiprocessing
+import shutil
 import signal
 import socket
 import subprocess
 import tempfile
 from concurrent.futures import ProcessPoolExecutor
+from pathlib import Path
 
 import pytest
 
 from small_disk import become_root
-from synod_cluster import OK, PATIENCE, SYNOD, Cluster, Skip, synod, wait_for
+from synod_cluster import OK, PATIENCE, SYNOD, Cluster, Node, Skip, synod, wait_for
 
 pytestmark = pytest.mark.needs("ip", "mount")
 
@@ -118,6 +120,105 @@ def test_names_appear_late_and_a_member_moves():
         finally:
             load.kill()
             load.wait()
+
+
+def move(node):
+    """Restarts the node with its peer port at 127.0.0.1, from where all connections come."""
+    node.kill()
+    node.start(f"--listen-peer=127.0.0.1:{node.peer_port}")
+
+
+def forget_logs(c):
+    for node in c.nodes.values():
+        Path(node.log_path).write_text("")
+
+
+def warns_of_name(c):
+    answer = c.cli("why")
+    return b"does not lead to n2, which answers at 127.0.0.1" in answer.stdout
+
+
+def accepts_a_put(c):
+    wait_for(lambda: c.cli("put", "k", "v", node=1).returncode == OK, "a put")
+
+
+@in_namespaces
+def test_a_member_serves_before_its_name_has_followed():
+    names(a="127.0.0.11", b="127.0.0.12")
+    with cluster("a", "b") as c:
+        c.start()
+        move(c[2])
+        accepts_a_put(c)
+        wait_for(lambda: warns_of_name(c), "a warning")
+        names(a="127.0.0.11", b="127.0.0.12 127.0.0.1")
+        wait_for(lambda: not warns_of_name(c), "the end of the warning")
+        accepts_a_put(c)
+
+
+@in_namespaces
+def test_a_link_returns_to_a_name_that_leads_to_another_interface_of_the_member():
+    names(a="127.0.0.11", b="127.0.0.12")
+    with cluster("a", "b") as c:
+        c.start()
+        c.kill(2)
+        names(a="127.0.0.11", b="192.0.2.1")
+        c[2].start(f"--listen-peer=0.0.0.0:{c[2].peer_port}", f"--listen-client=127.0.0.12:{c[2].client_port}")
+        wait_for(lambda: warns_of_name(c), "a warning")
+        names(a="127.0.0.11", b="127.0.0.12")
+        wait_for(lambda: not warns_of_name(c), "the end of the warning")
+        accepts_a_put(c)
+        assert "refused a connection" not in c[2].log()
+
+
+@in_namespaces
+def test_only_a_proven_member_with_a_name_gets_a_fallback_address():
+    names(a="127.0.0.11", b="127.0.0.12")
+    for host, bootstrapped in ("127.0.0.12", True), ("b", False):
+        with cluster("a", host) as c:
+            if bootstrapped:
+                c.start()
+                c.kill()
+                forget_logs(c)
+            move(c[2])
+            c[1].start()
+            c[2].says("connected to node 1")
+            assert c.cli("put", "k", "v", node=1, flags=["--timeout=3s"]).returncode != OK
+            assert "connected to node 2" not in c[1].log()
+
+
+@in_namespaces
+def test_a_copy_does_not_displace_the_member_at_the_name():
+    names(a="127.0.0.11", b="127.0.0.12")
+    with cluster("a", "b") as c:
+        c.start()
+        c.kill(2)
+        copy = Node(c, 2, c[2].peer_port, c[2].client_port)
+        copy.data_dir = shutil.copytree(c[2].data_dir, f"{c.dir}/copy")
+        c.start(2)
+        try:
+            copy.start(f"--listen-peer=127.0.0.1:{copy.peer_port}", f"--listen-client={copy.endpoint}")
+            c[1].says("node 2 is running twice")
+            accepts_a_put(c)
+            assert not warns_of_name(c)
+        finally:
+            copy.kill()
+
+
+@in_namespaces
+def test_a_link_fault_holds_at_a_fallback_address():
+    names(a="127.0.0.11", b="127.0.0.12")
+    with cluster("a", "b") as c:
+        c.start()
+        c.kill()
+        forget_logs(c)
+        faults = Path(c.dir, "cluster.faults")
+        faults.write_text("1 0 0 2>1 :cut\n")
+        c[1].start("--local-cluster", c.dir)
+        move(c[2])
+        c[1].says("connected to node 2")
+        assert c.cli("put", "k", "v", node=1, flags=["--timeout=3s"]).returncode != OK
+        faults.unlink()
+        accepts_a_put(c)
 
 
 @in_namespaces
