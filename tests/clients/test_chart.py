@@ -11,7 +11,7 @@ import pytest
 
 from control_plane import kubernetes, programs
 from kubelet import CORE, Kubelet, Pod
-from synod_cluster import PATIENCE, ROOT, SYNOD
+from synod_cluster import PATIENCE, ROOT, SYNOD, Cluster
 
 CHART = Path(ROOT, "cluster-configs/helm/synod")
 PASSWORD = 'it\'s $(a) "pass": word'
@@ -70,6 +70,7 @@ def test_chart_passes_helm_lint_and_has_the_version_of_the_program():
         ({"archiver": {"keep": "7"}}, "keep"),
         ({"tls": {"clientSecret": "a"}}, "needs tls.secret"),
         ({"tls": {"secret": "a", "separateIssuers": True}}, "needs tls.clientSecret"),
+        ({"bootstrap": "no"}, "bootstrap"),
         ({"preflight": False}, "preflight"),
         ({"auth": {"users": [{"name": "a", "secret": "a"}]}}, "needs auth.rootSecret"),
         ({"auth": {"rootSecret": "a", "users": [{"name": "root", "secret": "b"}]}}, "cannot name root"),
@@ -78,6 +79,14 @@ def test_chart_passes_helm_lint_and_has_the_version_of_the_program():
 def test_wrong_values_are_refused(values, cause):
     result = render(values, "template", "synod")
     assert result.returncode != 0 and cause in result.stderr
+
+
+@pytest.mark.parametrize(("value", "bootstraps"), [(True, True), (None, True), (False, False)])
+def test_only_false_turns_off_the_bootstrap_and_the_manifests_repeat(value, bootstraps):
+    first, second = (render({"bootstrap": value}, "template", "synod").stdout for _ in range(2))
+    assert first == second
+    assert ("- bootstrap\n" in first) == bootstraps
+    assert f'bootstrap: "{json.dumps(bootstraps)}"' in first
 
 
 def test_no_pod_names_a_user_if_the_platform_assigns_one():
@@ -196,8 +205,16 @@ class Release:
             self.api(f"{CORE}/pods/{name}?gracePeriodSeconds=0", "DELETE")
         self.kubelet.wait_for(lambda: all(self.pods[name] is not old[name] for name in names), "new pods")
 
+    def restore(self, backup):
+        for name in "synod-0", "synod-1", "synod-2":
+            self.wait_for_log(name, "restore a backup")
+            shutil.copy(backup, self.kubelet.volume(f"data-{name}"))
+            member = "--config", "/etc/synod/synod.yaml", "--node", name
+            result = self.pods[name].exec("synod", "snapshot", "restore", "/var/lib/synod/backup", *member)
+            assert result.returncode == 0, result.stderr
+
     def wait_for_log(self, pod, text):
-        self.kubelet.wait_for(lambda: text in self.pods[pod].log(), f"'{text}' in the log of {pod}")
+        self.kubelet.wait_for(lambda: pod in self.pods and text in self.pods[pod].log(), f"'{text}' from {pod}")
 
     def wait_for_setup(self, text):
         """Waits until a setup job says this once more."""
@@ -358,13 +375,25 @@ def test_cluster_without_volumes_waits_for_a_restore(release):
     )
     assert not any(release.pods[name].passes("readinessProbe") for name in names)
 
-    for name in names:
-        shutil.copy(backup, release.kubelet.volume(f"data-{name}"))
-        result = release.pods[name].exec(
-            "synod", "snapshot", "restore", "/var/lib/synod/backup", "--config", "/etc/synod/synod.yaml", "--node", name
-        )
-        assert result.returncode == 0, result.stderr
+    release.restore(backup)
     release.settle(3)
+    assert release.synod("get", "a", "--print-value-only") == "kept\n"
+
+
+@with_release
+def test_data_moves_in_and_gets_auth(release):
+    backup = release.k.machine.root / "backup"
+    with Cluster(nodes=1) as source:
+        source.start()
+        for words in ["put", "a", "kept"], ["user", "add", "root:unused"], ["snapshot", "save", backup]:
+            subprocess.run([SYNOD, *words, "--endpoints", source[1].endpoint], check=True)
+    release.secret("root", {"password": PASSWORD})
+    release.apply({"bootstrap": False, "auth": {"rootSecret": "root"}})
+    release.k.kubectl("delete", "rolebinding", "synod-setup")  # Auth must not wait for the record.
+    release.restore(backup)
+    release.wait_for_setup("cannot write the ConfigMap synod-state")
+    anonymous = release.pods["synod-0"].exec("env", "SYNOD_USER=", "SYNOD_PASSWORD=", "synod", "put", "a", "lost")
+    assert "user name is empty" in anonymous.stderr
     assert release.synod("get", "a", "--print-value-only") == "kept\n"
 
 

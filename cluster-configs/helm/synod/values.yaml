@@ -1,6 +1,10 @@
 # The number of members: 3 or 5. Change it with 'helm upgrade', never with 'kubectl scale'.
 replicas: 3
 
+# With false, a new release does not start an empty store. Its pods and its setup job wait until you
+# restore a backup into them. The value has no effect on a cluster that exists.
+bootstrap: true
+
 # What is checked before an upgrade changes anything. 'all' checks the new settings and Secrets, and
 # the cluster's health. 'config' leaves out the health, for a repair. 'none' checks nothing.
 preflight: all

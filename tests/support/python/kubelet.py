@@ -253,6 +253,8 @@ class Kubelet:
         self.numbers = itertools.count(10)
         self.ended = threading.Event()
         self.pool = ThreadPoolExecutor(64)
+        # A real kubelet starts no pod before it can fill the volume of its service account.
+        self.machine.wait_for(lambda: self.api(f"{CORE}/configmaps/kube-root-ca.crt"), "the API server's CA")
         for name in NODES:
             k.add_node(name)
             self.api(LEASES, "POST", {"metadata": {"name": name}, "spec": {"renewTime": now()}})

@@ -49,6 +49,17 @@ record() {
 }
 
 root() {
+  if ! status=$(synod auth status -w json); then
+    echo "the setup waits until the cluster serves and root can log in with the password in auth.rootSecret;" \
+      "a restored cluster has the password of its backup (docs/guide/kubernetes.md)" >&2
+    return 1
+  fi
+  case $status in *'"enabled":true'*) return 0 ;; esac
+  # A backup with auth off may still have a user root, whose old password would lock everyone out.
+  users=$(synod user list) || return
+  if echo "$users" | grep -qx root; then
+    synod user delete root || return
+  fi
   printenv SYNOD_PASSWORD | create user add root && synod auth enable
 }
 

@@ -26,6 +26,17 @@ has_data() {
   [ -e $data/members ] || { [ -e $data/log ] && [ ! -e $data/needs-init ]; }
 }
 
+may_bootstrap() {
+  [ -z "${BOOTSTRAPPED:-}" ] && [ ! -e $data/removed ] && ! grep -qsx false /etc/synod/bootstrap
+}
+
+if [ -n "${STOPPED:-}" ]; then
+  echo "$POD runs no member while the variable STOPPED is set, so its data can be copied" >&2
+  sleep infinity &
+  wait $!
+  exit
+fi
+
 said=
 while :; do
   if has_data; then
@@ -37,7 +48,7 @@ while :; do
     token=$(echo "$answer" | sed -n 's/^synod serve --join \([^ ]*\).*/\1/p')
     serve --join "$token" --name "$POD" --peer "$POD.$DOMAIN:2380" --client "$POD.$DOMAIN:2379"
   fi
-  if [ -z "${BOOTSTRAPPED:-}" ] && [ ! -e $data/removed ]; then
+  if may_bootstrap; then
     serve --node "$POD" --wait-for-init
   fi
   if [ "$answer" != "$said" ]; then
@@ -47,6 +58,7 @@ $POD waits: it has no member data, and cannot join the cluster $NAME.
   $answer
   It joins when a quorum runs and lists this pod; only 'helm upgrade --set replicas=N' changes that list.
   If the volumes of a majority are lost, restore a backup (docs/guide/kubernetes.md).
+  A new release with bootstrap=false waits for a restore, too.
 END
   fi
   sleep 2 &

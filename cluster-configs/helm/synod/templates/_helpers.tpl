@@ -19,6 +19,11 @@
 {{ include "synod.scheme" . }}://{{ include "synod.name" . }}.{{ .Release.Namespace }}.svc:2379
 {{- end }}
 
+{{/* "true" or "false". The value is missing after 'helm upgrade --reuse-values' from chart 1.5.0. */}}
+{{- define "synod.bootstrap" -}}
+{{ ne (toString .Values.bootstrap) "false" }}
+{{- end }}
+
 {{- define "synod.labels" -}}
 app.kubernetes.io/name: synod
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

@@ -30,7 +30,9 @@ spec:
             - -c
             - |
               case $POD_IPS in *:*) any='[::]' ;; *) any=0.0.0.0 ;; esac
-              exec synod archive run /var/lib/synod/archive --keep "$0" --metrics "$any:2381"
+              # An image of release 1.5.0 or older lacks this flag.
+              if synod archive run --help | grep -q -e --rotate; then set -- --rotate; fi
+              exec synod archive run /var/lib/synod/archive --keep "$0" --metrics "$any:2381" "$@"
             - {{ quote .Values.archiver.keep }}
           resources: {{ toJson .Values.archiver.resources }}
           env:

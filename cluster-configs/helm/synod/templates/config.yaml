@@ -9,6 +9,7 @@ metadata:
     checksum/auth: {{ toJson .Values.auth | sha256sum | quote }}
 data:
   replicas: {{ quote .Values.replicas }}
+  bootstrap: {{ include "synod.bootstrap" . | quote }}
   members.yaml: {{ include "synod.members" . | quote }}
   # A restore reads this file. A member takes its settings from its pod instead: see start.sh.
   synod.yaml: |

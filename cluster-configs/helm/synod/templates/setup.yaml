@@ -1,11 +1,17 @@
 {{- $name := include "synod.name" . -}}
+{{- /* After a refused upgrade, 'helm uninstall' leaves a finished job behind, which a new release would
+adopt instead of running its own. So the name depends on the jobs that exist. 'helm template' sees none. */ -}}
+{{- $identity := list .Release.Revision .Chart.Version .Values -}}
+{{- range (lookup "batch/v1" "Job" .Release.Namespace "").items -}}
+{{- if hasPrefix (print $name "-setup-") .metadata.name }}{{ $identity = append $identity .metadata.uid }}{{ end -}}
+{{- end -}}
 # This job is no Helm hook, because 'helm install --wait' runs hooks only when the pods are ready, and
 # they are not ready before the bootstrap. A job cannot be changed, so each release has its own.
 # Under Argo CD the revision is always 1 and the name repeats, so there each sync replaces the job.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-setup-{{ list .Release.Revision .Chart.Version .Values | toJson | sha256sum | trunc 8 }}
+  name: {{ $name }}-setup-{{ toJson $identity | sha256sum | trunc 8 }}
   labels: {{- include "synod.labels" . | nindent 4 }}
   annotations:
     argocd.argoproj.io/hook: Sync
@@ -28,12 +34,18 @@ spec:
             - /etc/synod/setup.sh
             {{- /* An upgrade may bootstrap only if the install has not got that far. */}}
             {{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-state") }}
-            {{- if or .Release.IsInstall (and $state (not $state.data)) }}
+            {{- $new := or .Release.IsInstall (and $state (not $state.data)) }}
+            {{- $bootstraps := and $new (eq (include "synod.bootstrap" .) "true") }}
+            {{- if $bootstraps }}
             - bootstrap
-            {{- end }}
             - record
+            {{- end }}
+            {{- /* Restored data is open to all until this step, so it must not wait for the record. */}}
             {{- if .Values.auth.rootSecret }}
             - root
+            {{- end }}
+            {{- if not $bootstraps }}
+            - record
             {{- end }}
             {{- range $i, $user := .Values.auth.users }}
             {{- if eq $user.name "root" }}{{ fail "auth.users cannot name root; its password is in auth.rootSecret" }}{{ end }}
