@@ -143,6 +143,7 @@ help:
 	@echo 'make test-release       run the long tests, the clients and the pages'
 	@echo 'make test-clients       test with etcdctl, client libraries and Kubernetes; lists missing tools'
 	@echo 'make test-pages         test the browser pages at 1400 and 390 pixels; installs Chromium'
+	@echo 'make test-kubelets      run the Kubernetes guide under real kubelets; needs root and cgroup v1'
 	@echo 'make test-new-debian    run the commands of the README in a clean Debian testing; needs root or sudo'
 	@echo 'make test-new-libraries run only the quick tests in that system'
 	@echo 'make asan-test          run the C, simulator, process and fuzz tests under ASan and UBSan'
