@@ -234,7 +234,9 @@
     /* two states don't fit: the old one is deleted; it only leaves memory; it comes back */       \
     X(MEMORY_STATE_DROPPED, "memory_state_dropped", MARK_ANY)                                      \
     X(MEMORY_STATE_UNLOADED, "memory_state_unloaded", MARK_ANY)                                    \
-    X(MEMORY_STATE_RELOADED, "memory_state_reloaded", MARK_ANY)
+    X(MEMORY_STATE_RELOADED, "memory_state_reloaded", MARK_ANY)                                    \
+    /* A watcher skips revisions that have not changed its keys. */                                \
+    X(WATCH_LEAPS, "watch_leaps", MARK_ANY)
 /* clang-format on */
 
 enum mark {

@@ -370,7 +370,7 @@ static bool range_past(const struct index_range *range, struct bytes key)
     return !index_range_open(range) && bytes_compare(key, range->end) >= 0;
 }
 
-bool index_next(struct index_cursor *c, struct index_item *ret_item)
+const struct index_key *index_cursor_step(struct index_cursor *c)
 {
     while (c->leaf != NULL) {
         if (c->slot >= c->leaf->node.count) {
@@ -381,9 +381,17 @@ bool index_next(struct index_cursor *c, struct index_item *ret_item)
         const struct index_key *k = c->leaf->keys[c->slot];
         if (range_past(&c->range, index_key_bytes(k))) {
             c->leaf = NULL;
-            return false;
+            return NULL;
         }
         c->slot++;
+        return k;
+    }
+    return NULL;
+}
+
+bool index_next(struct index_cursor *c, struct index_item *ret_item)
+{
+    for (const struct index_key *k; (k = index_cursor_step(c)) != NULL;) {
         if (index_key_item(k, end_of(c->at), ret_item)) {
             return true;
         }

@@ -128,6 +128,21 @@ void index_seek(const struct index *x, const struct index_range *range, int64_t 
 /* Gives the next live key; false at the end. */
 bool index_next(struct index_cursor *c, struct index_item *ret_item);
 
+/* A walk that sums up the changes of a range from some revision on. Valid as long as a cursor. */
+struct index_changes {
+    struct index_cursor cursor;
+    int64_t first;  /* the earliest change that it has met, or INDEX_LATEST */
+    uint64_t count; /* how many changes it has met */
+};
+
+/* No sweep may have been for a revision after `from`. A delete whose key the index has forgotten
+ * counts as a change of every range, so `first` may be too early, but is never too late. */
+void index_changes_begin(const struct index *x, const struct index_range *range, int64_t from,
+                         struct index_changes *c);
+
+/* Adds the changes of the next key, whether it is live or not. Returns false at the end. */
+bool index_changes_next(struct index_changes *c);
+
 /* A walk in steps over the keys that were live before a revision; the index may change between. */
 struct index_scan {
     struct index_range range; /* what is left; its end is not empty */

@@ -176,6 +176,9 @@ static inline bool index_range_open(const struct index_range *range)
 /* Whether the key was live before this revision; then *ret_item is its state there. */
 bool index_key_item(const struct index_key *k, struct revision before, struct index_item *ret_item);
 
+/* Returns the next key of the range, whether it is live or not, or NULL at the end. */
+const struct index_key *index_cursor_step(struct index_cursor *c);
+
 /* The first slot of the leaf whose key is >= `key`, which lies between the leaf's fences. */
 uint32_t index_leaf_lower(const struct index_leaf *leaf, struct bytes key);
 

@@ -18,6 +18,9 @@ void watch_hub_free(struct watch_hub *hub); /* it has no streams */
 /* Takes new watchers in, and brings events to the streams: as many as fit into one turn. */
 void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us);
 
+/* Returns how often a watcher has skipped revisions without reading them. */
+uint64_t watch_hub_leaps(const struct watch_hub *hub);
+
 /* Whether the events that are queued or being encoded exceed bytes_max. */
 bool watch_hub_borrows_memory(const struct watch_hub *hub);
 /* Under pressure, a run cancels the watchers whose events of one revision exceed bytes_max. */

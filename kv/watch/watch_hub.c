@@ -12,6 +12,7 @@
 #include "kv/state/auth/auth.h"
 #include "kv/state/mvcc/history.h"
 #include "kv/watch/watch_internal.h"
+#include "kv/watch/watch_leap.h"
 
 enum {
     JOINS_MAX = 2048,       /* in one turn */
@@ -202,6 +203,37 @@ static void join(struct watch_hub *hub, struct watcher *w, const struct state *s
     cohort_enter(w, next <= hub->revision ? next : hub->revision + 1);
 }
 
+/* Moves one watcher of the cohort to its next change, and returns whether it did. That may free the
+ * cohort. Any watcher will do: if one has to read the rows, the others get them for free. */
+static bool leap(struct watch_hub *hub, struct cohort *c, const struct state *s)
+{
+    struct watcher *w = container_of(c->tree, struct watcher, range);
+    const bool live = c->next > hub->revision_before; /* its rows are still in memory */
+    const bool drafting = c->draft.changes > 0 || c->draft.alone;
+    if (live || drafting || c->next < w->leap_at || c->next <= state_compact_revision(s)) {
+        return false;
+    }
+    const struct leap_query query = {
+        .range = {w->range.begin, bytes_empty(w->range.end) ? bytes_of("", 1) : w->range.end},
+        .from = c->next,
+        .end = hub->cleared + 1,
+        .sharers = watch_hub_figures(hub).behind,
+    };
+    const struct leap found = leap_find(s, &query);
+    hub->work += found.work;
+    w->leap_at = found.retry_at;
+    if (found.to == c->next) {
+        return false;
+    }
+    cohort_leave(w);
+    cohort_enter(w, found.to);
+    if (w->cohort->count == 1) {
+        w->cohort->landed = found.to < query.end;
+    }
+    hub->leaps++;
+    return true;
+}
+
 /* ---- the turn ---- */
 
 /* The revision at which this reader should open a page; 0: none. The newest cohort has a reader of
@@ -226,6 +258,11 @@ static bool reader_can_run(const struct watch_hub *hub, uint32_t i)
 {
     const struct watch_reader *reader = &hub->readers[i];
     return reader->wanted_count == 0 && (reader->count > 0 || reader_task(hub, i) != 0);
+}
+
+uint64_t watch_hub_leaps(const struct watch_hub *hub)
+{
+    return hub->leaps;
 }
 
 bool watch_hub_borrows_memory(const struct watch_hub *hub)
@@ -269,6 +306,7 @@ static void drafts_relieve(struct watch_hub *hub)
 void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
 {
     ASSERT(state_revision(s) >= hub->revision);
+    hub->revision_before = hub->revision;
     hub->revision = state_revision(s);
     hub->now_us = now_us;
     hub->turn++;
@@ -293,7 +331,11 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
                 break;
             }
             if (reader->count == 0) {
-                reader_open(reader, s, cohort_at(hub, reader_task(hub, i)), hub->cleared);
+                struct cohort *c = cohort_at(hub, reader_task(hub, i));
+                if (leap(hub, c, s)) {
+                    continue;
+                }
+                reader_open(reader, s, c, hub->cleared);
                 hub->work += reader->count;
             }
             reader_step(hub, reader, s);

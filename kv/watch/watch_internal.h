@@ -5,11 +5,13 @@
  *     watch_hub.c     cohorts: which watchers wait for which revision; the turn
  *     watch_reader.c  rows of the history, matched with a cohort and encoded
  *     watch_draft.c   the events of a revision that is read in parts
+ *     watch_leap.c    how far a watcher of quiet keys can skip ahead
  *
  * A watcher is in one of these places:
  *
  *     joining -> in a cohort -> parked (its stream is full) -> joining ...
  *                            -> joining (a revision is too much for one turn)
+ *                            -> in a later cohort (its keys have not changed in between)
  *                            -> canceled, until its client has been told
  *
  * A cohort that merges with another, or that a sweep has overtaken, is dissolved: it stands still,
@@ -77,6 +79,7 @@ struct draft {
 struct cohort {
     int64_t next;
     int64_t first; /* where it began */
+    bool landed;   /* A leap has begun it, so only its first revision is likely to matter. */
     struct interval *tree;
     uint32_t count;
     uint32_t prev_kv_count; /* of them */
@@ -96,6 +99,7 @@ struct watcher {
     int64_t start;      /* as asked */
     int64_t next;       /* it wants no revision before this one; its cohort may be further */
     int64_t created_at; /* revision; 0 until it has joined once */
+    int64_t leap_at;    /* It tries no leap before this revision. */
     int64_t compact_revision;
     struct slice *queue;
     struct slice single; /* is the queue while one is enough, as for most watchers */
@@ -191,6 +195,7 @@ struct watch_hub {
     uint64_t now_us;
     uint64_t turn;           /* counts the calls of watch_hub_run */
     int64_t revision;        /* of the state, at the last run */
+    int64_t revision_before; /* the state's revision at the run before the last */
     bool busy;               /* a request came since, or watchers remain to be judged */
     uint32_t step;           /* how many watchers a turn judges, or takes out of a cohort */
     struct list streams;     /* by progress_at_us */
@@ -214,6 +219,7 @@ struct watch_hub {
     uint32_t matches_count, matches_capacity;
     uint64_t revisions; /* delivered so far, as the next one */
     uint64_t work;      /* done so far, in units of about 50 ns */
+    uint64_t leaps;     /* see watch_hub_leaps */
     uint64_t weight;    /* of all watchers: see watchers_max */
     uint64_t evicted;   /* the weight of evicted watchers whose clients have not been told yet */
     uint32_t refusals;  /* of all streams */

@@ -36,7 +36,8 @@ void reader_open(struct watch_reader *reader, const struct state *s, const struc
 {
     /* The rest of a page is read in vain when the cohort's streams fill up. So pages begin small.
      */
-    uint64_t size = u64_min(PAGE_MIN + (uint64_t) (c->next - c->first), PAGE_MAX);
+    const uint64_t size_min = c->landed ? 1 : PAGE_MIN;
+    uint64_t size = u64_min(size_min + (uint64_t) (c->next - c->first), PAGE_MAX);
     reader->floor = history_floor(s);
     uint32_t changes = history_changes(s, c->next);
     if (changes > history_step(s) || c->draft.changes > 0) {

@@ -1,14 +1,16 @@
 """Snapshots in etcd's format, without etcd. tests/clients/test_etcd_snapshots.py has the real one."""
 
+import base64
 import hashlib
 import json
 import os
+import urllib.request
 from pathlib import Path
 
 import pytest
 
-from commands import Newcomer, said
-from synod_cluster import LOCAL, OK, USAGE, Cluster, synod
+from commands import Newcomer, curl, said
+from synod_cluster import LOCAL, OK, PATIENCE, USAGE, Cluster, synod
 
 
 def save(c):
@@ -39,6 +41,32 @@ def test_a_key_whose_lease_is_missing_is_detached_and_reported():
         new.start()
         assert "lease" not in json.loads(new.cli("get", "orphan", "-w", "json").stdout)["kvs"][0]
         assert "lease" in json.loads(new.cli("get", "freed", "--rev=3", "-w", "json").stdout)["kvs"][0]
+
+
+def test_a_resumed_watch_gets_every_event_of_an_imported_history():
+    def text(data):
+        return base64.b64encode(data).decode()
+
+    with Cluster(nodes=1) as c, Cluster(nodes=1) as new:
+        c.start()
+        for words in "put a 1", "del a", "put a 2", "put a 3", "del a":  # at revisions 2, 22, 42, 62 and 82
+            c.cli(*words.split())
+            for _ in range(19):  # Values this large make a leap worthwhile.
+                curl(c[1], "kv/put", key=text(b"other"), value=text(bytes(20000)))
+        c.cli("compact", 22)
+        target = "--config", new.config_path, "--data-dir", new[1].data_dir
+        result = synod("snapshot", "restore", save(c)[0], "--keep-history", *target)
+        assert result.returncode == OK, result
+        new.start()
+        new.put("a", "last")
+        for start in 22, 23, 43, 83:
+            request = json.dumps({"create_request": {"key": text(b"a"), "start_revision": start}}).encode()
+            seen = []
+            with urllib.request.urlopen(f"http://{new[1].endpoint}/v3/watch", request, PATIENCE) as stream:
+                while 102 not in seen:
+                    events = json.loads(stream.readline())["result"].get("events", [])
+                    seen += [int(event["kv"]["mod_revision"]) for event in events]
+            assert seen == [revision for revision in range(22, 103, 20) if revision >= start]
 
 
 @pytest.mark.long

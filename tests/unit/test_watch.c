@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/rng.h"
+#include "kv/index/index.h"
 #include "kv/state/auth/auth.h"
 #include "kv/watch/interval_tree.h"
 #include "kv/watch/watch_feed.h"
@@ -21,6 +22,7 @@ static struct watch_hub *hub;
 static struct watch_stream *stream; /* the one that the helpers use */
 static struct watch_stream *other;
 static uint64_t now_us;
+static uint64_t rows_brought;
 
 #define REQUEST(of, ...)                                                                           \
     API_NEW(WatchCreateRequest, watch_create_request, .key = API_DATA(of), __VA_ARGS__)
@@ -70,6 +72,7 @@ static int bring(struct watch_fetch f)
     for (uint32_t i = 0; i < count; i++) {
         rows[i] = row_of(f.revisions[i]);
     }
+    rows_brought += count;
     int err = watch_fetched(f.reader, test.s, rows, count);
     for (uint32_t i = 0; i < count; i++) {
         blob_unref(rows[i]);
@@ -175,6 +178,163 @@ TEST(test_watch_unread_refusals_of_all_streams_are_bounded)
     for (uint32_t i = 0; i < 100; i++) {
         assert_ok(watch_create(stream, empty));
     }
+}
+
+/* Writes to a key that nobody watches, up to this revision. All rows are then on the disk only. */
+static void others_write_until(int64_t revision)
+{
+    while (put("other", "") < revision) {
+    }
+    settle();
+    test.options.step = 4096; /* as in a server */
+    restart();
+    run();
+    rows_brought = 0;
+}
+
+TEST(test_watch_that_resumes_reads_only_its_own_rows)
+{
+    others_write_until(299);
+    (void) put("a", "1");
+    others_write_until(599);
+    (void) del("a", "");
+    others_write_until(900);
+    WATCH("a", .start_revision = 2, .prev_kv = true);
+    EXPECT("[0@900 created][0@900 a+300 a-600<1]");
+    assert_in_range(rows_brought, 1, 3);
+    (void) put("a", "2");
+    EXPECT("[0@901 a+901]");
+}
+
+TEST(test_watch_progress_stops_before_the_event_that_a_watcher_has_leapt_to)
+{
+    others_write_until(299);
+    (void) put("a", "1");
+    others_write_until(600);
+    WATCH("a", .start_revision = 2, .progress_notify = true);
+    const struct watch_fetch fetch = run_until_fetch();
+    assert_string_equal(taken(stream), "[0@600 created]");
+    watch_request_progress(stream);
+    now_us += 2 * PROGRESS_US;
+    EXPECT("[0@299]");
+    assert_ok(bring(fetch));
+    EXPECT("[0@600 a+300][-1@600]");
+}
+
+TEST(test_watch_that_has_leapt_is_canceled_only_if_its_event_is_compacted)
+{
+    others_write_until(299);
+    (void) put("a", "1");
+    (void) del("a", "");
+    others_write_until(600);
+    WATCH("a", .start_revision = 2);
+    WATCH("b", .start_revision = 2);
+    const struct watch_fetch fetch = run_until_fetch();
+    assert_string_equal(taken(stream), "[0@600 created][1@600 created]");
+    assert_ok(compact(500));
+    settle();
+    assert_ok(bring(fetch));
+    EXPECT("[0@0 canceled 500]");
+}
+
+TEST(test_watch_that_is_live_or_wants_every_row_does_not_leap)
+{
+    WATCH("a");
+    run();
+    while (put("other", "") < 599) {
+    }
+    run();
+    others_write_until(600);
+    WATCH("other", .start_revision = 2);
+    do {
+        run();
+    } while (*taken(stream) != 0);
+    assert_int_equal(watch_hub_figures(hub).events, 599);
+    assert_int_equal(watch_hub_leaps(hub), 0);
+}
+
+/* A store from etcd, too, may hold a delete without the put before it. */
+TEST(test_watch_leap_does_not_pass_a_delete_whose_key_the_index_has_forgotten)
+{
+    struct index *x = index_new();
+    struct index_old old;
+    struct index_changes changes;
+    index_restore(x, bytes_str("a"), &(struct index_state){.mod = {7, 0}}, &old);
+    index_changes_begin(x, &(struct index_range){.key = bytes_str("a")}, 5, &changes);
+    assert_false(index_changes_next(&changes));
+    assert_int_equal(changes.first, 7);
+    index_free(x);
+}
+
+enum { MODEL_KEYS = 20, MODEL_STEPS = 2000 };
+
+/* For each revision and key, this has '+' for a put, '-' for a delete, or 0. */
+static char model[MODEL_STEPS + 2][MODEL_KEYS + 3];
+
+/* Resumes a watch of `count` keys, and compares its events with the model's. */
+static void expect_events_of_model(uint32_t first, uint32_t count, int64_t from)
+{
+    char expected[8192] = "";
+    char got[8192] = "";
+    char *at = expected;
+    for (int64_t revision = from; revision <= state_revision(test.s); revision++) {
+        for (uint32_t k = first; k < first + count; k++) {
+            if (model[revision][k] != 0) {
+                SAY("%c%c%d", 'A' + k, model[revision][k], (int) revision);
+            }
+        }
+    }
+    const char key[] = {(char) ('A' + first), 0};
+    const char end[] = {(char) (count > 1 ? 'A' + first + count : 0), 0};
+    WATCH(key, API_TO(end), .start_revision = from, .watch_id = 1);
+    at = got;
+    for (const char *text; run(), *(text = taken(stream)) != 0;) {
+        for (; *text != 0; text++) {
+            if (*text >= 'A' && *text <= 'Z') {
+                SAY("%.*s", (int) strcspn(text, " ]"), text);
+            }
+        }
+    }
+    assert_string_equal(got, expected);
+    watch_cancel(stream, 1);
+}
+
+TEST(test_watch_leaps_miss_no_event_of_a_random_history)
+{
+    bool live[MODEL_KEYS + 3] = {0};
+    int64_t floor = 1;
+    struct rng rng;
+    rng_init(&rng, 1);
+    test.options.step = 2; /* A delete of three keys is then read in parts. */
+    restart();
+    for (uint32_t i = 1; i <= MODEL_STEPS; i++) {
+        const uint32_t k = (uint32_t) rng_below(&rng, MODEL_KEYS);
+        const char key[] = {(char) ('A' + k), 0};
+        if (rng_chance(&rng, 3, 4)) {
+            model[put(key, "")][k] = '+';
+            live[k] = true;
+        } else {
+            const int64_t revision = del(key, (const char[]){(char) (key[0] + 3), 0});
+            for (uint32_t gone = k; gone < k + 3; gone++) {
+                if (live[gone]) {
+                    model[revision][gone] = '-';
+                    live[gone] = false;
+                }
+            }
+        }
+        const int64_t now = state_revision(test.s);
+        if (i % 90 == 0) {
+            floor = now - 50;
+            assert_ok(compact(floor));
+        } else if (i % 35 == 0) {
+            settle();
+        } else if (i % 97 == 0) {
+            restart();
+        }
+        const int64_t from = (int64_t) rng_between(&rng, (uint64_t) floor, (uint64_t) now);
+        expect_events_of_model(k, 1 + i % 3, i % 10 == 1 ? floor : from);
+    }
+    assert_true(watch_hub_leaps(hub) > MODEL_STEPS);
 }
 
 TEST(test_watch_gets_its_slice_of_a_revision_from_disk)

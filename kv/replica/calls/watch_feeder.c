@@ -13,8 +13,12 @@ static bool watchable(const struct watch_feeder *w)
 void watch_feeder_run(struct watch_feeder *w)
 {
     struct watch_fetch wanted;
+    const uint64_t leaps = watch_hub_leaps(w->hub);
     if (watchable(w)) {
         watch_hub_run(w->hub, w->ctx->state, w->ctx->now_us);
+    }
+    if (watch_hub_leaps(w->hub) != leaps) {
+        context_mark(w->ctx, MARK_WATCH_LEAPS);
     }
     if (watch_hub_borrows_memory(w->hub)) {
         context_mark_planned(w->ctx, MARK_MEMORY_EVENTS_EXCEED_POOL);

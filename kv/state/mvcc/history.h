@@ -21,6 +21,9 @@ uint32_t history_changes(const struct state *s, int64_t revision);
 /* How many changes of one revision a reader should take at a time; 1 at least. */
 uint32_t history_step(const struct state *s);
 
+/* Returns the mean size of a row, for estimates. */
+uint64_t history_row_bytes_mean(const struct state *s);
+
 /* The row of a change (rows.h): the caller's reference. NULL: it is not in memory. */
 struct blob *history_row(struct state *s, struct revision change);
 

@@ -44,6 +44,11 @@ uint32_t history_step(const struct state *s)
     return s->options.step / 2 + 1;
 }
 
+uint64_t history_row_bytes_mean(const struct state *s)
+{
+    return s->mvcc->rows_bytes / u64_max(s->mvcc->rows_count, 1);
+}
+
 struct blob *history_row(struct state *s, struct revision change)
 {
     return records_get_new(&s->mvcc->records, change);

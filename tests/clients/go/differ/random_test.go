@@ -63,6 +63,7 @@ func TestRandomSequence(t *testing.T) {
 		}
 		action()
 	}
+	s.resumeQuietWatches()
 	s.settle()
 	s.checkReached()
 }

@@ -86,6 +86,33 @@ func (s *sequence) watchStep() {
 	}
 }
 
+// resumeQuietWatches starts watchers far back in a history that seldom changes their keys, so that
+// Synod leaps from one event to the next.
+func (s *sequence) resumeQuietWatches() {
+	s.settle()
+	s.openWatches()
+	key := func() []byte { return fmt.Append(nil, "quiet", s.IntN(6)) }
+	for range 3 {
+		first := s.revision
+		for range 1000 {
+			switch s.IntN(100) {
+			case 0, 1:
+				s.ask("KV/Put", &pb.PutRequest{Key: key(), Value: key()})
+			case 2:
+				s.ask("KV/DeleteRange", &pb.DeleteRangeRequest{Key: key(), RangeEnd: maybe(s, 2, key())})
+			default:
+				s.ask("KV/Put", &pb.PutRequest{Key: []byte("busy"), Value: make([]byte, 2000)})
+			}
+		}
+		s.compact(&pb.CompactionRequest{Revision: first + 100})
+		for range 20 {
+			s.watch(&pb.WatchCreateRequest{Key: key(), RangeEnd: maybe(s, 2, []byte("quiet9")), PrevKv: s.oneIn(2),
+				ProgressNotify: s.oneIn(2), StartRevision: s.compacted + s.Int64N(s.revision-s.compacted)})
+		}
+		s.settle()
+	}
+}
+
 func cancelRequest(id int64) *pb.WatchRequest {
 	return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}
 }
