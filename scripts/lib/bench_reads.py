@@ -2,6 +2,7 @@
 Python can do fast enough."""
 
 import contextlib
+import itertools
 import random
 import re
 import socket
@@ -22,6 +23,7 @@ TXN, WATCH = "/etcdserverpb.KV/Txn", "/etcdserverpb.Watch/Watch"
 LIST_KEYS, PAGE_KEYS = 5_000, 500
 TXN_BYTES = 50_000  # A request has to fit the first window of HTTP/2.
 FILL_CLIENTS = 16
+RESUMED_WATCHES, RESUME_PUTS, RESUME_BYTES, RESUME_PARTS = 100, 20_000, 4_000, 10
 LAST_VALUE = b"this is the last event"
 
 
@@ -162,6 +164,33 @@ def history(cluster: System, node: Node, events: int, value_bytes: int) -> Figur
     put_last_event(node)
     with contextlib.closing(Reader(node)) as reader, measured(cluster, events, value_bytes) as run:
         await_last_event(watch_all(reader, field(3, 1)), events * value_bytes)
+    return run
+
+
+def write_quiet_history(cluster: System, puts: int) -> list[bytes]:
+    """Returns the quiet keys. Each changes once among this many puts of other keys, and once after them."""
+    leader, keys = cluster.by_rank()[0], [b"quiet%d" % number for number in range(RESUMED_WATCHES)]
+    for part in range(RESUME_PARTS):
+        for quiet in keys[part::RESUME_PARTS]:
+            assert ask(leader, PUT, field(1, quiet) + field(2, bytes(RESUME_BYTES))), "a put has failed"
+        load = cluster.run("put", total=max(puts // RESUME_PARTS, 1), value_size=RESUME_BYTES, timeout="60s")
+        assert not load["failed"], load
+    for quiet in keys:
+        assert ask(leader, PUT, field(1, quiet) + field(2, LAST_VALUE)), "a put has failed"
+    return keys
+
+
+def resumed_watches(cluster: System, keys: list[bytes]) -> Figures:
+    """Watches each quiet key from the first revision on, on a new connection to one node."""
+    node, watches = cluster.by_rank()[0], []
+    with contextlib.ExitStack() as stack, measured(cluster, len(keys), RESUME_BYTES) as run:
+        for quiet in keys:
+            reader = stack.enter_context(contextlib.closing(Reader(node)))
+            frames = reader.call(WATCH, field(1, field(1, quiet) + field(3, 1)))
+            watches.append(itertools.chain([next(frames)], frames))
+        for watch in watches:
+            await_last_event(watch, RESUME_BYTES)
+    del run["read_per_byte"]  # The events are so few that one block from the disk would count as a lost cache.
     return run
 
 

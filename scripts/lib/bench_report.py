@@ -8,6 +8,7 @@ lab/page/report.js describes parts, and draws them.
 import collections
 import statistics
 
+import bench_cache
 import bench_spread
 from bench_links_report import LinksReport
 
@@ -18,7 +19,6 @@ P_50, P_99, P_999 = (Figure(f"{p}_us", " ms", 1000) for p in ("p50", "p99", "p99
 SECONDS, MEMORY, SHARE = Figure("seconds", " s"), Figure("bytes", " MB", 1e6), Figure("cores", " %", 0.01)
 WRITTEN, DISK = Figure("written_per_byte", ""), Figure("disk_per_byte", "")
 READ = Figure("read_per_byte", "")
-WARM_READ_MAX = 0.02  # A cell says so if more than this share of its bytes came from the disk.
 LOOP_CPU, CEILING = Figure("loop_cpu_us_per_op", " µs"), Figure("loop_ops_per_second", "/s")
 LOOP_WORKS = {"put": "put, 16 / 256", "connections": "put, 256 / 256", "get": "get, 16 / 256",
               "update": "Kubernetes' updates", "objects: put": "put of 12 kB"}
@@ -49,6 +49,8 @@ ROWS = (
     Row("Kubernetes' updates of 4 kB: calls per second, 16 / 128", "update", RATE, FIRST, 3.5, 3.5),
     Row("... p99", "update", P_99, FIRST, 1, 1),
     Row("puts per second with 100 watchers each, 16 / 128", "watch", RATE, FIRST, 3.6, 3.6),
+    Row("CPU per resumed watch of a quiet key", "resume", CPU, FIRST, 0.25, 0.1),
+    Row("CPU per keep-alive, one client at the leader", "one keep-alive", CPU, FIRST),
     Row("keep-alives per second, 16 / 128", "keep-alive", RATE, FIRST),
     Row("... against as many clients' puts", "keep-alive", RATE, "put of 128 clients", 1, 1),
     Row("CPU per keep-alive, at a steady 5,000 a second", "keep-alive, steady", CPU, FIRST),
@@ -89,6 +91,7 @@ ROWS = (
     Row("... its longest lag", "put with an archiver", Figure("lag_seconds", " s"), None, 1, 0.5),
     Row("a full log: puts per second", "put on segments", RATE, FIRST),
     Row("... on LevelDB, against segments", "put on leveldb", RATE, "put on segments", 0.8, 0.8),
+    Row("... with 64 clients", "put of 64 clients", RATE, FIRST),
     Row("filling the log: puts of 12 kB per second", "fill on segments", RATE, FIRST),
     Row("... on LevelDB, against segments", "fill on leveldb", RATE, "fill on segments"),
     Row("puts per second with Basic Paxos, against this engine", "put with Basic Paxos", RATE, "put with a leader"),
@@ -169,7 +172,7 @@ class Report:
             median = bench_spread.rounded(statistics.median(rounds), 0)
             text = f"{median}{figure.unit} ±{bench_spread.spread(rounds):.0%}"
         read = self.median(work, system, READ) or 0
-        return text + (f" (disk {read:.0%})" if read > WARM_READ_MAX and figure is RATE else "")
+        return text + (f" (disk {read:.0%})" if read > bench_cache.WARM_READ_MAX and figure is RATE else "")
 
     def ratio(self, rounds: bench_spread.Rounds, base: bench_spread.Rounds) -> str:
         shown = rounds and base and statistics.median(base) and (bench_spread.enough(rounds, base) or not self.published)
@@ -212,11 +215,17 @@ class Report:
         if not self.base:
             return []
         system, _, commit = self.base.partition("@")
-        lines, heading, checked = [], "", []
+        failed = bench_cache.failures(self.all, self.base)
+        cold = [work for work in self.all if any(bench_cache.mostly_lost(self.all, work, s) for s in (system, self.base))]
+        lines = [f'Worse than {commit}: only the new build keeps reading from the disk in "{work}".' if work in failed
+                 else f'Not checked against {commit}: "{work}" has lost the page cache.' for work in cold]
+        heading, checked = "", []
         for row in ROWS:
             heading = heading if row.title.startswith("...") else row.title.partition(":")[0]
             now, then = (self.rounds(row.work, s, row.figure) for s in (system, self.base))
             checked += [bench_spread.enough(now, then)] if now and then else []
+            if row.work in cold:
+                continue
             if bench_spread.enough(now, then) and bench_spread.exceeds(*((then, now) if row.figure is RATE else (now, then))):
                 lines.append(f"Worse than {commit}: {row.title.replace('...', heading + ':')}{self.ratio(now, then)}.")
         if not checked or not all(checked):

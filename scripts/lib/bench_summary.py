@@ -8,11 +8,12 @@ from typing import Any
 from bench_report import CPU, P_50, P_99, RATE, Figure, Report
 from bench_spread import rounded
 
-NAMES = ["one", "get", "watch", "lists", "leveldb", "tls", "failover"]  # These give the rows below.
+NAMES = ["one", "get", "watch", "resume", "lists", "leveldb", "tls", "failover"]  # These give the rows below.
 COLUMNS = {"etcd": "etcd", "raft": "Raft", "paxos": "Basic Paxos", "multipaxos": "Multi-Paxos"}
 ROWS = {
     "256-byte puts": ("put on segments", RATE),
     "256-byte puts, log on LevelDB": ("put on leveldb", RATE),
+    "256-byte puts, 64 clients": ("put of 64 clients", RATE),
     "256-byte puts with TLS": ("put with TLS", RATE),
     "12 kB puts": ("fill on segments", RATE),
     "12 kB puts, log on LevelDB": ("fill on leveldb", RATE),
@@ -24,6 +25,8 @@ ROWS = {
     "median put latency, one client": ("one", P_50),
     "p99 put latency, 256 clients": ("put on segments", P_99),
     "CPU time per put": ("put on segments", CPU),
+    "CPU time per resumed watch": ("resume", CPU),
+    "CPU time per keep-alive, one client": ("one keep-alive", CPU),
     "failover after `kill -9`": ("failover", Figure("seconds", " ms", 0.001)),
 }
 HEADLINES = [
