@@ -173,16 +173,30 @@ static void on_refused(void *ctx, const char *address, const char *reason)
 
 /* ---- Hellos */
 
+/* A node that requires certificates is cut off until its peers have them, so the order matters. */
+static const char *certificate_steps(const struct server_options *o)
+{
+    return o->as_etcd ? "give every member --peer-cert-file and --peer-key-file; until all have "
+                        "them, run each without --peer-trusted-ca-file and --peer-client-cert-auth"
+                      : "set tls.peer_cert and tls.peer_key on every node; until all members have "
+                        "them, run each without tls.peer_ca";
+}
+
 int peer_check_certificate(const struct server_context *context, const uint8_t *key,
                            const struct peer_hello *hello, const char *dialled, struct buf *why)
 {
     const struct server_options *o = context->options;
+    if (hello->certificate_refused && o->peer_tls.cert != NULL) {
+        return TEXT_FAIL(why, ERR_INVALID, "it refuses this node's certificate; its log says why");
+    }
+    if (hello->certificate_refused && context->replica == NULL) { /* This node is joining. */
+        return TEXT_FAIL(why, ERR_INVALID, "it requires a peer certificate; set %s on this node",
+                         o->as_etcd ? "--peer-cert-file and --peer-key-file"
+                                    : "tls.peer_cert and tls.peer_key");
+    }
     if (hello->certificate_refused) {
-        return TEXT_FAIL(why, ERR_INVALID, "%s",
-                         o->peer_tls.cert != NULL
-                             ? "it refuses this node's certificate; its log says why"
-                             : "it requires a peer certificate; set tls.peer_cert and tls.peer_key "
-                               "on this node");
+        return TEXT_FAIL(why, ERR_INVALID, "it requires a peer certificate; %s",
+                         certificate_steps(o));
     }
     if (o->peer_tls.ca == NULL) {
         return OK;
@@ -197,6 +211,10 @@ int peer_check_certificate(const struct server_context *context, const uint8_t *
     const struct tls_demands server = {host.text, o->peer_names, o->peer_hosts, false};
     const struct tls_demands client = {NULL, o->peer_names, o->peer_hosts, true};
     const int err = server_tls_check(context->peer_tls, key, hello->certificate, &server, why);
+    /* A stranger or a joiner is no reason to advise weaker settings. */
+    if (hello->certificate.size == 0 && dialled != NULL) {
+        text_add(why, "; %s", certificate_steps(o));
+    }
     return err != OK || hello->client_certificate.size == 0
                ? err
                : server_tls_check(context->peer_tls, key, hello->client_certificate, &client, why);

@@ -165,7 +165,9 @@ static int hear(struct claim *c, struct contact *contact, struct buf *why)
         return hear_in_use(c, now - contact->in_use_ms, why);
     case ERR_AGAIN:
         c->pending = true;
-        return TEXT_FAIL(why, err, "it needs a quorum of the other members");
+        return TEXT_FAIL(why, err, "%s",
+                         c->answer.configuration.begun ? "it needs a quorum of the other members"
+                                                       : "its cluster is not bootstrapped");
     case ERR_INVALID:
         return hear_insecure(c, why);
     case ERR_VERSION:
@@ -241,6 +243,11 @@ static void tell(uv_timer_t *timer)
     buf_init(&line, DIAG_TEXT_MAX / 2 + sizeof c->contacts[0].reason);
     for (uint32_t i = 0; i < c->contacts_count; i++) {
         text_add(&line, "%s: %s; ", c->contacts[i].address, c->contacts[i].reason);
+    }
+    if (c->server->options->as_etcd && c->ticket != NULL && !c->found) {
+        DIAG_WARN("found no running cluster to join; if the cluster has never run, start this "
+                  "member with --initial-cluster-state=new, because the bootstrap needs every "
+                  "member of --initial-cluster");
     }
     DIAG_WARN("waiting to join the cluster: %.*sthese must be the peer addresses of members, and a "
               "majority must be running; trying again",

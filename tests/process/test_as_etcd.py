@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from cgroups import MIB, LimitedCluster
 from commands import etcdctl
 from etcd_flags import flag_table
 from machines import Namespace
@@ -477,3 +478,61 @@ def test_optional_certificates_draw_a_warning_while_auth_is_off():
         c[1].says("leads")
         post(c[1], "auth/authenticate", {"name": "root", "password": "secret"}, context)
         assert warning not in c[1].log()
+
+
+def start_member(c, n, *more):
+    members = ",".join(f"{m.name}={peer_url(m)}" for m in c.nodes.values())
+    n.spawn([link(c), *words(flags_of(n)), f"--initial-cluster={members}", *more])
+
+
+def test_a_lifted_request_limit_keeps_a_node_within_its_memory():
+    with LimitedCluster(128 * MIB, nodes=1) as c:
+        start_member(c, c[1], f"--max-request-bytes={1 << 30}")
+        c[1].says("so this node uses 10MiB")
+        c.wait_ready()
+        burst = "put --value-size 1000000 --key-space 10 --total 300 --clients 300 --timeout 5m"
+        subprocess.run([f"{SYNOD}-bench", *burst.split(), "--endpoints", c[1].endpoint], check=True)
+        assert c.cli("put", "k", "--timeout=1m", stdin=bytes(9 * MIB)).returncode == OK
+        assert b"larger than max" in c.cli("put", "k", "--timeout=1m", stdin=bytes(130 * MIB)).stderr
+        assert c.oom_kills() == 0
+
+
+def test_an_initial_member_with_the_state_existing_is_told_what_to_change():
+    with Cluster() as c:
+        for n in c.nodes.values():
+            start_member(c, n, "--initial-cluster-state=" + ("existing" if n.id == 3 else "new"))
+        c[3].says("start this member with --initial-cluster-state=new")
+        c[3].stop()
+        start_member(c, c[3], "--initial-cluster-state=new")
+        c.wait_ready()
+        c.put("k", "v", node=3)
+
+
+def test_the_advised_steps_move_peers_to_https_one_at_a_time():
+    def restart(n, *more):
+        n.stop()
+        url, own = peer_url(n).replace("http", "https"), f"{c.dir}/certs/node-{n.name}"
+        flags = {"listen-peer-urls": url, "initial-advertise-peer-urls": url}
+        flags |= {"peer-cert-file": f"{own}.crt", "peer-key-file": f"{own}.key"}
+        n.spawn([link(c), *words(flags_of(n) | flags), *more])
+
+    steps = (
+        "give every member --peer-cert-file and --peer-key-file; until all have them, "
+        "run each without --peer-trusted-ca-file and --peer-client-cert-auth"
+    )
+    with Cluster() as c:
+        assert synod("cert", "--dir", f"{c.dir}/certs", "--config", c.config_path).returncode == OK
+        strict = f"--peer-trusted-ca-file={c.dir}/certs/ca.crt", "--peer-client-cert-auth"
+        for n in c.nodes.values():
+            start_member(c, n)
+        c.wait_ready()
+        for n in c[3], c[1]:
+            restart(n, *strict)
+            n.says(steps)
+            wait_for(lambda: steps in c.cli("why").stdout.decode(), "the steps in synod why")
+            restart(n)
+            c.wait_ready()
+        for n, more in (c[2], ()), *((n, strict) for n in c.nodes.values()):
+            restart(n, *more)
+            c.wait_ready()
+            c.put("k", "v", node=n.id)

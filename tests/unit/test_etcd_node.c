@@ -372,6 +372,27 @@ TEST(test_etcd_node_each_flag_meets_the_fate_of_its_row)
     }
 }
 
+TEST(test_etcd_node_huge_limits_are_lowered_but_no_timeout)
+{
+    assert_accepted(translate("--max-txn-ops 999999 --max-request-bytes 1073741824 "
+                              "--warning-unary-request-duration 24h "
+                              "--quota-backend-bytes 9223372036854775807"));
+    assert_int_equal(config->limits.txn_ops_max, 100000);
+    assert_int_equal(config->limits.request_bytes_max, 10 * CONFIG_MIB);
+    assert_int_equal(config->timing.slow_request_ms, 3600000);
+    assert_true(noted("--max-txn-ops 999999") && noted("uses 10MiB") && noted("duration 24h"));
+    assert_says(translate("--max-txn-ops -1"), "out of range");
+    assert_says(translate("--heartbeat-interval 999999999"), "out of range");
+    assert_says(translate("--auth-token-ttl 99999999999"), "out of range");
+}
+
+TEST(test_etcd_node_repeated_flag_is_noted)
+{
+    assert_accepted(translate("--name a --name b --data-dir d --data-dir d"));
+    assert_true(noted("--name is repeated"));
+    assert_int_equal(input.notes_count, 1);
+}
+
 TEST(test_etcd_node_dependent_limits_follow_their_flags)
 {
     assert_accepted(translate("--max-request-bytes 300000000 --election-timeout 20000 "

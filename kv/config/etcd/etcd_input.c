@@ -155,6 +155,12 @@ static int arguments_read(struct etcd_input *in, char *const *at, bool named[ETC
         } else if (text == NULL) {
             text = *++at;
         }
+        if (named[row] && strcmp(in->values[row].text, text) != 0) {
+            etcd_input_note(in,
+                            "%s is repeated, and only the last value counts; if it takes a list, "
+                            "separate the values with commas",
+                            origin);
+        }
         named[row] = true;
         if (value_set(in, row, text, origin) != OK) {
             return ERR_INVALID;

@@ -19,6 +19,7 @@ enum {
     YEAR_DAYS = 365,
 };
 enum { YEARS_MAX = 1000 };
+#define REQUEST_RECOMMENDED_MAX (10 * CONFIG_MIB) /* etcd warns of a larger limit. */
 #define QUOTA_DEFAULT (2 * CONFIG_GIB)
 
 char *etcd_list_next(struct etcd_translation *t, const char **list)
@@ -73,6 +74,22 @@ static int set_number(struct etcd_translation *t, const struct etcd_value *from,
     return OK;
 }
 
+/* People lift a limit of etcd by giving it a huge value. Returns the flag's number, or `instead` if
+ * that is above `max`. */
+static int64_t lower(struct etcd_translation *t, const struct etcd_value *v,
+                     const struct config_key *k, uint64_t max, uint64_t instead)
+{
+    char most[32];
+    char used[32];
+    if (v->number < 0 || (uint64_t) v->number <= max) {
+        return v->number;
+    }
+    etcd_input_note(t->in, "%s %.40s is above the maximum of %s, so this node uses %s", v->origin,
+                    v->text, config_value_format(k->type, max, most),
+                    config_value_format(k->type, instead, used));
+    return (int64_t) instead;
+}
+
 /* ---- Timing and limits. Each function fails only with ERR_INVALID. */
 
 static int translate_numbers(struct etcd_translation *t)
@@ -82,22 +99,24 @@ static int translate_numbers(struct etcd_translation *t)
         const char *section;
         const char *key;
         bool zero_is_default;
+        bool may_lower; /* A timeout is never lowered, because it would then fire too early. */
     } rows[] = {
-        {"election-timeout", "timing", "election_ms", false},
-        {"heartbeat-interval", "timing", "heartbeat_ms", false},
-        {"pre-vote", "consensus", "pre_vote", false},
-        {"memory-bytes", "limits", "memory_bytes", true},
-        {"memory-alarm", "limits", "memory_alarm", false},
-        {"max-txn-ops", "limits", "txn_ops_max", false},
-        {"max-request-bytes", "limits", "request_bytes_max", false},
-        {"watch-progress-notify-interval", "timing", "watch_progress_ms", true},
-        {"warning-unary-request-duration", "timing", "slow_request_ms", true},
+        {"election-timeout", "timing", "election_ms", false, false},
+        {"heartbeat-interval", "timing", "heartbeat_ms", false, false},
+        {"pre-vote", "consensus", "pre_vote", false, false},
+        {"memory-bytes", "limits", "memory_bytes", true, false},
+        {"memory-alarm", "limits", "memory_alarm", false, false},
+        {"max-txn-ops", "limits", "txn_ops_max", false, true},
+        {"watch-progress-notify-interval", "timing", "watch_progress_ms", true, false},
+        {"warning-unary-request-duration", "timing", "slow_request_ms", true, true},
     };
     int err = OK;
     for (size_t i = 0; err == OK && i < ARRAY_SIZE(rows); i++) {
         const struct etcd_value *v = etcd_value(t, rows[i].flag);
         if (v->number != 0 || !rows[i].zero_is_default) {
-            err = set_number(t, v, key_of(rows[i].section, rows[i].key), v->number);
+            const struct config_key *k = key_of(rows[i].section, rows[i].key);
+            const int64_t number = rows[i].may_lower ? lower(t, v, k, k->max, k->max) : v->number;
+            err = set_number(t, v, k, number);
         }
     }
     return err;
@@ -117,7 +136,8 @@ static int translate_timeouts(struct etcd_translation *t)
                       REQUEST_BASE_MS + (2 * election->number));
 }
 
-/* Raises the limits that a request must fit into. */
+/* Also raises the limits that a request must fit into. Near the maximum, those no longer keep a
+ * node within its memory, so a size above it becomes a modest one, and the same on every node. */
 static int translate_request_size(struct etcd_translation *t)
 {
     static const struct {
@@ -129,10 +149,13 @@ static int translate_request_size(struct etcd_translation *t)
         {"response_bytes_max", GRPC_OVERHEAD},   {"clients_bytes_max", GRPC_OVERHEAD + CONFIG_MIB},
     };
     const struct etcd_value *v = etcd_value(t, "max-request-bytes");
-    int err = OK;
+    const struct config_key *request = key_of("limits", "request_bytes_max");
+    const uint64_t max = key_of("limits", "frame_bytes_max")->max - CONFIG_FRAME_HEADS;
+    const int64_t size = lower(t, v, request, max, REQUEST_RECOMMENDED_MAX);
+    int err = set_number(t, v, request, size);
     for (size_t i = 0; err == OK && i < ARRAY_SIZE(rows); i++) {
         const struct config_key *k = key_of("limits", rows[i].key);
-        uint64_t needed = (uint64_t) v->number + rows[i].margin;
+        uint64_t needed = (uint64_t) size + rows[i].margin;
         err = needed > k->number ? set_number(t, v, k, (int64_t) needed) : OK;
     }
     return err;
@@ -143,7 +166,11 @@ static int translate_capacity(struct etcd_translation *t)
     const struct etcd_value *quota = etcd_value(t, "quota-backend-bytes");
     const struct etcd_value *streams = etcd_value(t, "max-concurrent-streams");
     int64_t bytes = quota->number == 0 ? (int64_t) QUOTA_DEFAULT : quota->number;
-    int err = set_number(t, quota, key_of("limits", "quota_bytes"), bytes < 0 ? 0 : bytes);
+    const struct config_key *limit = key_of("limits", "quota_bytes");
+    if (quota->number > 0) {
+        bytes = lower(t, quota, limit, limit->max, limit->max);
+    }
+    int err = set_number(t, quota, limit, bytes < 0 ? 0 : bytes);
     if (err != OK || streams->number == 0) {
         return err;
     }
