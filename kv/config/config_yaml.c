@@ -460,14 +460,26 @@ static void parser_open(yaml_parser_t *parser, struct bytes text)
  * every node that names it. Errors: ERR_INVALID. The load reports a wrong syntax. */
 static int tokens_check(const struct config_source *s, struct bytes text)
 {
+    enum { DEPTH_MAX = 64 };
     yaml_parser_t parser;
     yaml_token_t token;
     parser_open(&parser, text);
     int rc = OK;
     int tags = 0;
+    int depth = 0;
     for (int n = 1; rc == OK && yaml_parser_scan(&parser, &token) && token.type != YAML_NO_TOKEN;
          n++) {
-        if (token.type == YAML_TAG_DIRECTIVE_TOKEN &&
+        if (token.type == YAML_FLOW_SEQUENCE_START_TOKEN ||
+            token.type == YAML_FLOW_MAPPING_START_TOKEN) {
+            depth++;
+        } else if (depth > 0 && (token.type == YAML_FLOW_SEQUENCE_END_TOKEN ||
+                                 token.type == YAML_FLOW_MAPPING_END_TOKEN)) {
+            depth--;
+        }
+        if (depth > DEPTH_MAX) {
+            rc = config_fail(s, (uint32_t) token.start_mark.line + 1,
+                             "brackets are nested more than %d deep", DEPTH_MAX);
+        } else if (token.type == YAML_TAG_DIRECTIVE_TOKEN &&
             (++tags > CONFIG_TAGS_MAX ||
              strlen((const char *) token.data.tag_directive.prefix) > CONFIG_WORD_MAX)) {
             rc = config_fail(s, (uint32_t) token.start_mark.line + 1,

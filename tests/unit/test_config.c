@@ -553,6 +553,9 @@ TEST(test_config_alias_bomb_is_refused)
     }
     assert_int_equal(buf_append(&text, "", 1), OK);
     assert_int_equal(parse(f, (const char *) text.data), ERR_INVALID);
+    assert_non_null(strstr((const char *) f->error.data, ":1: brackets are nested more than 64"));
+    memset(text.data + 1, ',', text.size - 2);
+    assert_int_equal(parse(f, (const char *) text.data), ERR_INVALID);
     assert_non_null(strstr((const char *) f->error.data, "more than 32768 YAML tokens"));
     buf_clear(&text);
     assert_int_equal(buf_printf(&text, "%%TAG !e! %0256d\n---\n" MEMBERS "%c", 0, 0), OK);
