@@ -267,3 +267,19 @@ def export_over_a_bad_link(c, scale):
 
 def test_a_page_that_times_out_shrinks(c):
     rerun_if_slow("the export over a bad link", lambda scale: export_over_a_bad_link(c, scale))
+
+
+@pytest.mark.needs("jq")
+def test_every_advised_conversion_keeps_leases(c):
+    kvs = [{"key": "YQ==", "mod_revision": 2, "lease": 0}, {"key": "Yg==", "mod_revision": 3, "lease": 2**63 - 1}]
+    own = [{"key_base64": "YQ==", "value": "aGk="}, {"key": "b", "value": "aGk=", "lease": "1f"}]
+    for text in map(lines, ([{"kvs": kvs}], [kvs], kvs, [own], own)):
+        advice = re.search("jq -c .*", c.cli("import", "--dry-run", stdin=text).stderr.decode())[0]
+        converted = subprocess.check_output(["sh", "-c", advice], input=text.encode())
+        assert b"1 key had a lease" in c.cli("import", "--skip-leased", stdin=converted).stderr
+        assert [row["key"] for row in exported(c)] == ["a"]
+
+
+def test_text_outside_an_object_is_quoted(c):
+    for text, shown in ("```json", "```json"), ("# é", "# é"), ("\x1b", r"\x1b"), ("é" * 99, "é" * 30):
+        assert f"found '{shown}'" in c.cli("import", stdin=text + "\n{}\n").stderr.decode()

@@ -14,14 +14,18 @@
 #include "base/text/json.h"
 #include "base/text/text.h"
 #include "base/text/unicode.h"
+#include "kv/cli/terminal.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 #define EXPECTED "each key must be an object like {\"key\":\"a\",\"value\":\"b\"}"
 #define IS_BASE64                                                                                  \
     "this looks like the output of %s, which holds base64; convert it with: jq -c '%s'"
+#define KEEP_LEASE                                                                                 \
+    " + if (.lease // 0 | tostring) == \"0\" then {} else {lease: \"\\(.lease)\"} end"
 #define FROM_CONSUL "{key, value_base64: .value}"
-#define FROM_ETCDCTL "{key_base64: .key, value_base64: (.value // \"\")}"
+#define FROM_ETCDCTL "{key_base64: .key, value_base64: (.value // \"\")}" KEEP_LEASE
+#define DECODE_VALUE ".value_base64 = .value | del(.value)"
 #define BAD_LINE(r, ...)                                                                           \
     (text_add((r)->error, "line %" PRIu64 ": ", (r)->number),                                      \
      TEXT_FAIL((r)->error, ERR_INVALID, __VA_ARGS__))
@@ -132,7 +136,7 @@ const char *base64_guess_filter(const struct base64_guess *g)
     if (g->refuted || g->values == 0 || 2 * g->texts < g->values) {
         return NULL;
     }
-    return g->in_array ? ".[] | " FROM_CONSUL : FROM_CONSUL;
+    return g->in_array ? ".[] | " DECODE_VALUE : DECODE_VALUE;
 }
 
 static int read_field(struct reader *r, const json_t *object, enum field field, struct bytes *data)
@@ -255,6 +259,23 @@ static int take_next(struct reader *r)
     return err;
 }
 
+/* Refuses text outside an object, and quotes its beginning. */
+static int refuse_text(struct reader *r)
+{
+    enum { QUOTED_MAX = 30 };
+    struct bytes rest = buf_bytes(&r->text);
+    struct bytes line = unicode_next_line(&rest);
+    struct buf quoted;
+    line.size = terminal_fit(bytes_of(line.data, u64_min(line.size, 4 * QUOTED_MAX)), QUOTED_MAX);
+    buf_init(&quoted, SIZE_MAX / 2);
+    terminal_escape(&quoted, line, TERMINAL_WORD);
+    const int err = BAD_LINE(r, "%s, but found '%.*s'",
+                             r->place == AFTER_ELEMENT ? "',' or ']' expected" : EXPECTED,
+                             (int) quoted.size, (const char *) quoted.data);
+    buf_release(&quoted);
+    return err;
+}
+
 /* Takes a bracket or a comma of an array. */
 static int take_punctuation(struct reader *r, uint8_t c)
 {
@@ -267,7 +288,7 @@ static int take_punctuation(struct reader *r, uint8_t c)
     } else if (c == ']' && r->place == AFTER_COMMA) {
         return BAD_LINE(r, "JSON allows no comma before ']'");
     } else {
-        return BAD_LINE(r, "%s", r->place == AFTER_ELEMENT ? "',' or ']' expected" : EXPECTED);
+        return refuse_text(r);
     }
     consume(r, 1);
     return OK;
