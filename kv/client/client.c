@@ -30,6 +30,13 @@ static uint64_t monotonic_us(void)
     return uv_hrtime() / 1000;
 }
 
+static int64_t wall_s(void)
+{
+    uv_timeval64_t now = {0};
+    ERR_IGNORE(uv_gettimeofday(&now)); /* It fails only for NULL. */
+    return now.tv_sec;
+}
+
 void client_timer(struct client *c, struct timer *t, uint64_t after_us)
 {
     timer_set(&c->wheel, t, c->options.now_us() + after_us);
@@ -202,6 +209,7 @@ void client_options_init(struct client_options *o)
         .backoff_max_ms = 1000,
         .retry = true,
         .now_us = monotonic_us,
+        .wall_s = wall_s,
         .answer_max = INT32_MAX,
     };
 }
@@ -217,7 +225,7 @@ static void client_free(struct client *c)
     blob_unref(c->login);
     blob_unref(c->clean_login);
     free(c->token);
-    tls_context_free(c->tls);
+    tls_context_free(c->tls.context);
     free(c->handles);
     free(c);
 }
@@ -279,11 +287,11 @@ static int endpoint_init(struct client *c, const char *name, struct buf *error)
     options.limits.streams_max = STREAMS_MAX;
     int err = OK;
     if (client_speaks_tls(&c->options.tls, name)) {
-        if (c->tls == NULL && c->options.twin != NULL) {
-            c->tls = tls_context_copy(c->options.twin->tls);
+        const struct client *twin = c->options.twin;
+        if (c->tls.context == NULL) {
+            err = client_tls_open(&c->tls, twin == NULL ? NULL : &twin->tls, error);
         }
-        err = c->tls != NULL ? OK : tls_context_open(&c->options.tls, TLS_CLIENT, &c->tls, error);
-        options.tls = c->tls;
+        options.tls = &c->tls;
     }
     err = err != OK ? err : client_conn_new(&options, &e->conn, error);
     if (err == OK) {
@@ -305,6 +313,9 @@ int client_new(struct uv_loop_s *loop, const struct client_options *options,
     c = xcalloc(1, sizeof *c);
     c->options = *options;
     c->loop = loop;
+    c->tls = (struct client_tls){.files = options->tls,
+                                 .wall_s = options->wall_s,
+                                 .on_unusable = options->on_unusable_tls};
     c->handles = xcalloc(1, sizeof *c->handles);
     c->next_id = 1;
     c->current = options->first % options->endpoints_count;

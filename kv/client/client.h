@@ -84,7 +84,10 @@ enum { CLIENT_ENDPOINTS_MAX = 32, CLIENT_ANY = -1 };
 struct client_options {
     const char *const *endpoints; /* "host:port", "https://host:port", "[::1]:port"; copied */
     uint32_t endpoints_count;
-    struct tls_files tls; /* read by client_new; with any, an endpoint without a scheme is https */
+    /* With any of these files, an endpoint without a scheme is https. Each new connection reads
+     * them again, so the paths must outlive the client. */
+    struct tls_files tls;
+    void (*on_unusable_tls)(struct bytes reason); /* See client_tls.h. It may be NULL. */
     const struct client
         *twin;      /* NULL, or an open client with the same `tls`, which has read them already */
     uint32_t first; /* where to begin: index of an endpoint */
@@ -97,6 +100,7 @@ struct client_options {
     bool retry;               /* false: each call is sent once, as for measuring */
     uint64_t seed;            /* sessions and jitter; give every process another one */
     uint64_t (*now_us)(void); /* a monotonic clock */
+    int64_t (*wall_s)(void);  /* seconds since 1970, for the dates of certificates */
     uint32_t answer_max;      /* bytes of one answer */
     const char *user;         /* NULL: it does not log in; copied, as the password */
     const char *password;

@@ -18,6 +18,7 @@
 #include "base/text/parse.h"
 #include "base/text/text.h"
 #include "base/text/url.h"
+#include "kv/client/client_tls.h"
 #include "net/port.h"
 #include "net/resolver.h"
 #include "net/tls/tls_channel.h"
@@ -421,7 +422,7 @@ static void connected(struct conn_socket *s)
         return;
     }
     if (c->options.tls != NULL) {
-        s->tls = tls_channel_new(c->options.tls, c->host);
+        s->tls = tls_channel_new(client_tls_refresh(c->options.tls), c->host);
         buf_init(&s->plain, SIZE_MAX);
     }
     /* Only the preface leaves. So far just the kernel has accepted the connection: a server that

@@ -19,12 +19,12 @@
 
 struct uv_loop_s;
 struct client_conn;
-struct tls_context;
+struct client_tls;
 
 struct client_conn_options {
     struct uv_loop_s *loop;
     const char *endpoint;          /* see client_options.endpoints; copied */
-    const struct tls_context *tls; /* NULL: plain text; must outlive the connection */
+    struct client_tls *tls;        /* NULL: plain text; must outlive the connection */
     uint64_t connect_ms;
     struct grpc_limits limits;
     struct grpc_callbacks grpc; /* of every connection made; on_goaway is this module's */

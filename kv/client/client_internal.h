@@ -21,6 +21,7 @@
 #include "base/timer_wheel.h"
 #include "kv/client/client.h"
 #include "kv/client/client_conn.h"
+#include "kv/client/client_tls.h"
 
 enum {
     CLIENT_TEXT_MAX = 512,
@@ -100,7 +101,7 @@ struct client {
     struct client_options options;
     uint64_t due_us; /* the prepare phase has no work before; 0: something has happened */
     struct uv_loop_s *loop;
-    struct tls_context *tls; /* NULL: no endpoint needs it */
+    struct client_tls tls; /* It has no context unless an endpoint needs one. */
     struct client_handles *handles;
     uint32_t open; /* handles and connections that keep this alive */
     bool closing;

@@ -258,7 +258,8 @@ static void connect_failed(struct client_op *op, enum client_failure failure, co
     }
     op->tried |= client_bit(op->endpoint);
     /* A node that runs and does not serve says more about the cluster than one that is down. */
-    if (op->result.attempts == 0 || op->result.endpoint == op->endpoint) {
+    const bool knows_more = op->result.attempts > 0 || op->result.failure == CLIENT_FAILURE_TLS;
+    if (!knows_more || op->result.endpoint == op->endpoint) {
         op->result.endpoint = op->endpoint;
         op->result.status = GRPC_UNAVAILABLE;
         client_op_text(op, failure, bytes_str(reason));

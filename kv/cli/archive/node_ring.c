@@ -58,7 +58,8 @@ int node_ring_connect(struct node_ring *ring)
     if (ring->client != NULL && !ring->stale) {
         return OK;
     }
-    const struct client_options options = cli_client_options(cli);
+    struct client_options options = cli_client_options(cli);
+    options.twin = ring->client; /* Its certificates stay while their files are unusable. */
     struct client *client = NULL;
     buf_clear(&cli->error);
     int err = client_new(ring->loop, &options, &client, &cli->error);

@@ -282,8 +282,23 @@ static int node_dial(struct top_node *n)
     options.endpoints = &endpoint;
     options.endpoints_count = 1;
     options.answer_max = ANSWER_MAX;
+    options.on_unusable_tls = NULL; /* A note would garble the screen. */
+    options.twin = n->client;
+    FOR_NODES(n->top, other) {
+        options.twin = options.twin != NULL ? options.twin : other->client;
+    }
     buf_clear(&n->top->cli->error);
     return client_new(n->top->loop, &options, &n->client, &n->top->cli->error);
+}
+
+/* Replaces the node's client. The new one inherits its certificates. */
+static void node_redial(struct top_node *n, const char *error)
+{
+    struct client *old = n->client;
+    node_lose(n, error);
+    if (node_dial(n) == OK) {
+        client_close(old);
+    }
 }
 
 static bool is_sound_tally(const Api__Tally *tally)
@@ -322,7 +337,7 @@ static void on_look(void *ctx, const struct client_result *result)
         n->retries++; /* a full node may close a connection before it has read the request */
         look(n);
     } else if (result->outcome == CLIENT_TIMED_OUT) {
-        node_hang_up(n, "no response in time"); /* TCP may take minutes to find a mended network */
+        node_redial(n, "no response in time"); /* TCP may take minutes to find a mended network */
     } else if (!is_sound(v)) {
         bool stranger = result->outcome == CLIENT_OK || result->status == GRPC_UNIMPLEMENTED;
         node_lose(n, stranger ? "this is not a Synod node, or it runs an older release"
