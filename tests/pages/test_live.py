@@ -171,6 +171,8 @@ def test_the_page_asks_a_new_member_and_keeps_its_place():
                 try:
                     wait_for(lambda: f"http://{client}/v3/live/look" in page.requests(), "a call of the new page")
                     page.find("#node-2", "disk free")
+                    assert page.js("return [...document.querySelectorAll('.figures b')]"
+                                   ".every(b => b.getClientRects().length === 1);")
                     page.find("#leases[aria-pressed=true]")
                     assert page.js("return charts.samples[0].at;") == since
                 finally:

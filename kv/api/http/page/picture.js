@@ -110,7 +110,8 @@ function roundTripsOf(cluster, id) {
     const times = (cluster.endpoint(id)?.view.known.members ?? [])
         .filter(m => m.round_trip_us && hears(cluster, id, m.id))
         .map(m => `${cluster.nameOf(m.id)} ${timeText(num(m.round_trip_us))}` +
-                  (m.saturated ? ' (saturated)' : ''));
+                  (m.saturated ? ' (saturated)' : ''))
+        .map(text => text.replaceAll(' ', '\u00a0'));
     return times.length > 0 ? `round trip to ${times.join(', ')}` : '';
 }
 
