@@ -302,6 +302,8 @@ static int run_command(struct cli *cli, int argc, char **argv)
         cli_print_help(cli, c, NULL);
         return CLI_OK;
     }
+    cli->words = args.words;
+    cli->words_count = args.words_count;
     int code = check_words(cli, &args);
     if (code == CLI_OK && c->client) {
         code = take_common(cli, &args.values[c->flags_count]);

@@ -21,6 +21,12 @@
 #define SEE_STATUS "see 'synod status'"
 #define SEE_ALARMS "; nothing was done; 'synod alarm list' says why, and what to do"
 
+static void note_unusable_tls(struct bytes reason)
+{
+    cli_note("synod: warning: keeping the previous TLS files: %.*s", (int) reason.size,
+             (const char *) reason.data);
+}
+
 struct client_options cli_client_options(const struct cli *cli)
 {
     struct client_options options;
@@ -28,6 +34,7 @@ struct client_options cli_client_options(const struct cli *cli)
     options.endpoints = cli->endpoints;
     options.endpoints_count = cli->endpoints_count;
     options.tls = cli->tls;
+    options.on_unusable_tls = note_unusable_tls;
     options.seed = cli->env->seed;
     options.step_ms = cli->timeout_ms;
     options.connect_ms = cli->dial_timeout_ms > 0 ? cli->dial_timeout_ms : options.connect_ms;
@@ -151,6 +158,12 @@ const char *cli_advice(struct cli *cli, const char *text)
     return "";
 }
 
+/* Returns what separates the cause, the outcome and the next step of a failure. */
+static const char *separator(const struct cli *cli)
+{
+    return cli_fails_at_terminal(cli) ? "\n" : "; ";
+}
+
 /* Adds the cause to the text if a node could not serve, and returns the words for its refusal.
  * etcd's API has only "no leader" for a missing quorum, which misleads under Basic Paxos. */
 static const char *add_cause(struct cli *cli, const struct client_result *result, struct buf *text)
@@ -164,7 +177,7 @@ static const char *add_cause(struct cli *cli, const struct client_result *result
     const struct failure_cause cause =
         failure_cause_find(cli_client_options(cli), (uint32_t) result->endpoint, &cli->arena);
     if (cause.text != NULL) {
-        text_add(text, "%.1000s; ", cause.text); /* The outcome must still fit. */
+        text_add(text, "%.1000s%s", cause.text, separator(cli)); /* The outcome must still fit. */
         if (strstr(cause.text, WHY_OLD_DATA) != NULL &&
             strstr(result->text, "'synod cluster init'") != NULL) {
             return "the cluster is not bootstrapped"; /* The server's advice would not help. */
@@ -179,6 +192,7 @@ static void describe(struct cli *cli, const struct client_result *result,
                      const struct cli_question *question, struct buf *ret_text)
 {
     const char *text = add_cause(cli, result, ret_text);
+    const char *next = separator(cli);
 
     /* The line begins with the program's name already. */
     size_t own = refusal_begins(result->text, REFUSAL_OWN) ? strlen(REFUSAL_OWN) : 0;
@@ -186,14 +200,18 @@ static void describe(struct cli *cli, const struct client_result *result,
     /* Only texts: what does not fit is left out. */
     switch (result->outcome) {
     case CLIENT_UNREACHABLE:
+        text_add(ret_text, "no endpoint can be reached (%s): %s",
+                 cli_join(cli, cli->endpoints, cli->endpoints_count, ", "), result->text);
+        if (!result->unknown) {
+            text_add(ret_text, "%snothing was done", next);
+        }
         /* Whoever named a cluster must not be led to an empty one in its place. */
-        ERR_IGNORE(buf_printf(ret_text, "no endpoint can be reached (%s): %s%s%s",
-                              cli_join(cli, cli->endpoints, cli->endpoints_count, ", "),
-                              result->text, result->unknown ? "" : "; nothing was done",
-                              cli->endpoints_given ? ""
-                                                   : "; if other nodes are running, list them in "
-                                                     "--endpoints or $SYNOD_ENDPOINTS; otherwise "
-                                                     "start a cluster with 'synod cluster up'"));
+        if (!cli->endpoints_given) {
+            text_add(ret_text,
+                     "%sif other nodes are running, list them in --endpoints or $SYNOD_ENDPOINTS; "
+                     "otherwise start a cluster with 'synod cluster up'",
+                     next);
+        }
         break;
     case CLIENT_TIMED_OUT:
         ERR_IGNORE(buf_printf(ret_text, "timed out after %g s: %s (%s)",
@@ -210,19 +228,27 @@ static void describe(struct cli *cli, const struct client_result *result,
     if (result->unknown) {
         /* The text may say that nothing was done, which is true of the last try alone. */
         const char *why = result->attempts > 1 ? "an earlier attempt may have succeeded, so " : "";
-        ERR_IGNORE(buf_printf(ret_text, "; %sthe outcome is unknown: %s%s", why,
-                              question->if_unknown,
-                              result->outcome == CLIENT_TIMED_OUT ? "; " SEE_STATUS : ""));
+        text_add(ret_text, "%s%sthe outcome is unknown: %s", next, why, question->if_unknown);
+        if (result->outcome == CLIENT_TIMED_OUT) {
+            text_add(ret_text, "%s" SEE_STATUS, next);
+        }
+    } else if (result->outcome == CLIENT_TIMED_OUT && question->if_timed_out != NULL) {
+        text_add(ret_text, "%s%s", next, question->if_timed_out);
     } else if (result->outcome == CLIENT_TIMED_OUT) {
-        const char *usual = changes(question) ? "nothing was done; " SEE_STATUS : SEE_STATUS;
-        ERR_IGNORE(buf_printf(ret_text, "; %s",
-                              question->if_timed_out != NULL ? question->if_timed_out : usual));
+        if (changes(question)) {
+            text_add(ret_text, "%snothing was done", next);
+        }
+        text_add(ret_text, "%s" SEE_STATUS, next);
     } else if (result->status == GRPC_UNIMPLEMENTED) {
-        ERR_IGNORE(buf_printf(ret_text,
-                              "; this server does not support this call; specify the nodes of a "
-                              "Synod cluster with --endpoints"));
+        text_add(ret_text,
+                 "%sthis server does not support this call; specify the nodes of a Synod cluster "
+                 "with --endpoints",
+                 next);
     } else if (result->outcome == CLIENT_REFUSED) {
-        ERR_IGNORE(buf_printf(ret_text, "%s", cli_advice(cli, result->text)));
+        const char *advice = cli_advice(cli, result->text);
+        if (advice[0] != '\0') {
+            text_add(ret_text, "%s%s", next, advice + strlen("; "));
+        }
     }
 }
 

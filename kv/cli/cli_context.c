@@ -62,6 +62,12 @@ static void escape_message(char text[ERROR_MAX])
     }
 }
 
+bool cli_fails_at_terminal(const struct cli *cli)
+{
+    return cli->command != NULL && isatty(STDERR_FILENO) &&
+           (cli->command->client || strncmp(cli->command->name, "cluster ", 8) == 0);
+}
+
 int cli_fail(struct cli *cli, int code, const char *format, ...)
 {
     char text[ERROR_MAX];
@@ -72,9 +78,11 @@ int cli_fail(struct cli *cli, int code, const char *format, ...)
     (void) vsnprintf(text, sizeof text, format, args); /* a longer line is cut */
     va_end(args);
     escape_message(text);
-    if (cli->command != NULL && isatty(STDERR_FILENO) &&
-        (cli->command->client || strncmp(cli->command->name, "cluster ", 8) == 0)) {
-        cli_note("synod %s: %s", cli->command->name, cli_aimed(cli, text));
+    if (cli_fails_at_terminal(cli)) {
+        char *rest = cli_format(cli, "synod %s: %s", cli->command->name, cli_aimed(cli, text));
+        while (rest != NULL) {
+            cli_note("%s", strsep(&rest, "\n"));
+        }
     } else if (cli->command != NULL) {
         diag_fatal("synod %s: %s", cli->command->name, cli_aimed(cli, text));
     } else {
@@ -235,6 +243,18 @@ struct tls_files cli_cert_files(struct cli *cli, const char *dir, const char *ki
                                .ca = cli_format(cli, "%s/ca.crt", dir)};
 }
 
+/* Whether `quoted`, which begins with a quote, repeats an argument and so is not advice. */
+static bool is_users_text(const struct cli *cli, const char *quoted)
+{
+    for (uint32_t i = 0; i < cli->words_count; i++) {
+        const char *word = cli->words[i];
+        if (bytes_has_prefix(bytes_str(word), bytes_str(quoted + 1)) || strstr(word, quoted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns the flags that a printed command lacks to reach this cluster, quoted for a shell. */
 static const char *missing_flags(struct cli *cli, const char *line)
 {
@@ -242,7 +262,8 @@ static const char *missing_flags(struct cli *cli, const char *line)
     char second[32] = "";
     const char *flags = "";
     (void) sscanf(line, "'synod %31s %31s", first, second); /* what is missing stays empty */
-    if (cli->command == NULL || strstr(line, " --dir ") != NULL) {
+    const bool has_target = strstr(line, " --dir ") != NULL || strstr(line, " --data-dir ") != NULL;
+    if (cli->command == NULL || has_target || is_users_text(cli, line)) {
         return "";
     }
     const struct cli_command *command = cli_command_find(cli->program, first, second);

@@ -72,6 +72,8 @@ struct cli {
     const struct cli_env *env;
     const struct cli_program *program;
     const struct cli_command *command;
+    char *const *words;   /* the arguments of the command, which messages may quote */
+    uint32_t words_count;
     const char *retyped;  /* its line without the common flags; NULL if that may hold a secret */
     struct buf out;       /* stdout, see cli_flush */
     uint32_t columns;     /* the width of the terminal at stdout; 0: the bytes stay exact */
@@ -110,6 +112,9 @@ const char *cli_aimed(struct cli *cli, const char *text);
 /* "synod get: TEXT" on stderr, through cli_aimed. Gives `code` back. */
 int cli_fail(struct cli *cli, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Whether a person reads the errors of this command, so that they may have several lines. */
+bool cli_fails_at_terminal(const struct cli *cli);
 
 /* As cli_fail, with the message in cli->failure, or else with the text of cli->error. */
 int cli_fail_error(struct cli *cli, int code);

@@ -3,9 +3,11 @@
  */
 #include "kv/cli/terminal.h"
 
+#include <locale.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+#include <wchar.h>
 
 #include "base/mem.h"
 #include "base/text/text.h"
@@ -40,28 +42,23 @@ void terminal_escape(struct buf *out, struct bytes text, enum terminal_text kind
     }
 }
 
-/* Takes a character off *text, and returns its width. wcwidth would depend on installed locales. */
+/* Takes a character off *text, and returns its width. The text is UTF-8 in any locale. */
 static size_t take_character(struct bytes *text)
 {
-    static const struct {
-        uint32_t first;
-        uint32_t last;
-        uint32_t width;
-    } ranges[] = {
-        {0x300, 0x36f, 0},     {0x1100, 0x115f, 2}, {0x200b, 0x200f, 0}, {0x3099, 0x309a, 0},
-        {0x2e80, 0xa4cf, 2},   {0xac00, 0xd7a3, 2}, {0xf900, 0xfaff, 2}, {0xfe00, 0xfe0f, 0},
-        {0xfe30, 0xfe6f, 2},   {0xff00, 0xff60, 2}, {0xffe0, 0xffe6, 2}, {0x1f300, 0x1faff, 2},
-        {0x20000, 0x3fffd, 2},
-    };
+    static _Thread_local locale_t utf8;
     uint32_t code_point;
     const size_t size = u64_max(unicode_get(*text, &code_point), 1);
     *text = bytes_after(*text, size);
-    for (size_t i = 0; i < ARRAY_SIZE(ranges) && size > 1; i++) {
-        if (code_point >= ranges[i].first && code_point <= ranges[i].last) {
-            return ranges[i].width;
-        }
+    if (size == 1) {
+        return 1;
     }
-    return 1;
+    if (utf8 == NULL) {
+        utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    }
+    locale_t previous = uselocale(utf8); /* If that locale is missing, nothing changes. */
+    const int width = wcwidth((wchar_t) code_point);
+    (void) uselocale(previous);
+    return width < 0 ? 1 : (size_t) width;
 }
 
 size_t terminal_width(struct bytes text)

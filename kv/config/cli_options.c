@@ -153,10 +153,25 @@ fail(struct buf *error, const char *who, const char *format, ...)
 
 #define DASH_ADVICE "put -- before an argument that starts with a dash, and all flags before the --"
 
-/* What `put` has taken for a flag may have been meant as its value. */
-static const char *value_advice(const char *who)
+/* What `put` has taken for a flag may have been meant as its value, unless it has another. This
+ * parses the line again, so the caller cannot go on with getopt. */
+static bool lacks_value(const char *who, const struct getopt_tables *t, int argc, char **argv)
 {
-    return strcmp(who, "synod put") == 0 ? " " DASH_ADVICE ";" : "";
+    if (strcmp(who, "synod put") != 0) {
+        return false;
+    }
+    const int failed = optopt;
+    int wanted = 2;
+    int row = 0;
+    optind = 0;
+    for (int value; (value = getopt_long(argc, argv, t->letters, t->options, &row)) != -1;) {
+        const char *name = value >= LONG_BASE ? t->options[row].name : "";
+        if (strcmp(name, "value") == 0 || strcmp(name, "ignore-value") == 0) {
+            wanted = 1;
+        }
+    }
+    optopt = failed;
+    return argc - optind < wanted;
 }
 
 /* Returns advice for a flag that people know from other programs, or NULL. */
@@ -190,14 +205,15 @@ static const char *habit_advice(const char *who, const struct cli_flag *flags, u
 
 /* `?` or `:` of getopt_long: says what is wrong with the word it stands at. */
 static int bad_flag(const char *who, const struct cli_flag *flags, uint32_t count, int returned,
-                    const char *word, struct buf *error)
+                    const char *word, bool may_be_value, struct buf *error)
 {
+    const char *value = may_be_value ? " " DASH_ADVICE ";" : "";
     const struct cli_flag *flag = find_flag(flags, count, optopt);
     const char *names[CLI_FLAGS_MAX];
     char name[64] = {'-', (char) optopt};
     if (flag != NULL && returned == ':') {
         return fail(error, who, "--%s needs a value: --%s %s;%s", flag->name, flag->name,
-                    flag->argument, value_advice(who));
+                    flag->argument, value);
     }
     if (optopt == 0) { /* a longer word is cut and then resembles nothing */
         (void) snprintf(name, sizeof name, "%.*s", (int) strcspn(word, "= \n"), word);
@@ -205,13 +221,12 @@ static int bad_flag(const char *who, const struct cli_flag *flags, uint32_t coun
     const char *advice = habit_advice(who, flags, count, name);
     if (advice != NULL) {
         return fail(error, who, "unknown flag %s; %s;%s", name, advice,
-                    strcmp(advice, DASH_ADVICE) == 0 ? "" : value_advice(who));
+                    strcmp(advice, DASH_ADVICE) == 0 ? "" : value);
     }
     for (uint32_t i = 0; i < count; i++) {
         names[i] = flags[i].name;
     }
     const char *meant = suggest(name + strspn(name, "-"), names, count);
-    const char *value = value_advice(who);
     return meant == NULL
                ? fail(error, who, "unknown flag %s;%s", name, value)
                : fail(error, who, "unknown flag %s; did you mean --%s?%s", name, meant, value);
@@ -262,6 +277,26 @@ static int set_value(const char *who, const struct cli_flag *flag, const char *t
                    ? OK
                    : TEXT_FAIL(error, ERR_INVALID, "; see '%s --help'", who);
     }
+}
+
+/* The last value of a flag wins. The note shows neither, because they may be secrets. A second
+ * --timeout is how people override that of an alias or a script, so it gets no note. */
+static void note_repetition(const char *who, const struct cli_flag *flag, const char *earlier,
+                            const char *text)
+{
+    if (earlier == NULL || strcmp(earlier, text) == 0 || strcmp(flag->name, "timeout") == 0) {
+        return;
+    }
+    const char *advice = "";
+    if (strcmp(flag->argument, "LIST") == 0) {
+        advice = "; to give several, separate them with commas";
+    } else if (strcmp(flag->name, "data-dir") == 0) {
+        advice = bytes_has_prefix(bytes_str(who), bytes_str("synod repair "))
+                     ? "; give the directories of the other survivors as plain arguments"
+                     : "; run the command once for each directory";
+    }
+    (void) fprintf(stderr, "%s: note: --%s is repeated, and only the last value counts%s\n", who,
+                   flag->name, advice);
 }
 
 static bool takes_path(const struct cli_flag *flag)
@@ -332,13 +367,15 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
             /* The word getopt stopped at: it has been stepped over, but for a group of letters. */
             const char *word = argv[optind > at ? optind - 1 : at];
 
-            return bad_flag(who, flags, flags_count, value, word, error);
+            return bad_flag(who, flags, flags_count, value, word,
+                            lacks_value(who, &tables, argc, argv), error);
         }
         const struct cli_flag *flag = find_flag(flags, flags_count, value);
         ASSERT(flag != NULL);
+        note_repetition(who, flag, args.values[flag - flags].text, optarg);
         int err = set_value(who, flag, optarg, &args.values[flag - flags], error);
         const bool one_word = optarg != argv[optind - 1]; /* -wide is read as -w ide. */
-        if (err != OK && one_word && value_advice(who)[0] != '\0') {
+        if (err != OK && one_word && lacks_value(who, &tables, argc, argv)) {
             return TEXT_FAIL(error, err, "; " DASH_ADVICE);
         }
         if (err != OK) {

@@ -15,7 +15,20 @@ from pathlib import Path
 import pytest
 
 from machines import Namespace
-from synod_cluster import OK, PATIENCE, REFUSED, SYNOD, UNREACHABLE, USAGE, Cluster, synod, wait_for
+from synod_cluster import (
+    LOCAL,
+    OK,
+    PATIENCE,
+    REFUSED,
+    SYNOD,
+    UNREACHABLE,
+    USAGE,
+    Cluster,
+    LocalCluster,
+    free_ports,
+    synod,
+    wait_for,
+)
 
 
 @pytest.fixture(scope="module")
@@ -25,11 +38,11 @@ def c():
         yield cluster
 
 
-def at_terminal(c, *words, typed=b""):
+def at_terminal(c, *words, typed=b"", timeout="1m"):
     """Returns what a terminal of 80 columns shows."""
     screen, terminal = pty.openpty()
     fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("4H", 24, 80, 0, 0))
-    command = [SYNOD, *words, "--endpoints", c[1].endpoint, "--timeout=1m"]
+    command = [SYNOD, *words, "--endpoints", c[1].endpoint, f"--timeout={timeout}"]
     shown = b""
     with subprocess.Popen(command, stdin=terminal, stdout=terminal, stderr=terminal):
         os.close(terminal)
@@ -58,6 +71,94 @@ def test_ttl_and_table(c):
     assert head.split() == ["KEY", "MODIFIED", "VERSION", "LEASE", "VALUE"]
     assert [row[head.index("VALUE") :] for row in (first, second)] == ["x", r"a\nb"]
     assert b"TTL(3600s)" in synod("lease", "ttl", second.split()[3], "--endpoints", c[1].endpoint).stdout
+
+
+def test_a_put_can_keep_the_lease_or_the_value(c):
+    def after(*words):
+        assert c.cli("put", "kept", *words, "--timeout=1m", stdin="unread").returncode == OK
+        return json.loads(c.cli("export", "kept").stdout)
+
+    first = after("1", "--ttl=1h")
+    assert after("2", "--ignore-lease") == first | {"value": "2"}
+    last = after("--ignore-value", "--ttl=2h")
+    assert last["value"] == "2" and last["lease"] != first["lease"]
+    assert c.cli("put", "missing", "1", "--ignore-lease").returncode == REFUSED
+    for words in ["1", "--ignore-value"], ["1", "--ignore-lease", "--ttl=5"]:
+        assert c.cli("put", "kept", *words).returncode == USAGE
+
+
+def test_wait_limits_only_the_wait_and_leaves_nothing_behind(c):
+    here = "--endpoints", c[1].endpoint, "--timeout=1m"
+    holder = [SYNOD, "lock", "job", "--wait=0", "--ttl=1h", *here, "--", "sh", "-c", "echo held; cat"]
+    with subprocess.Popen(holder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holding:
+        assert holding.stdout.readline() == b"held\n"
+        leases = synod("lease", "list", *here).stdout
+        for words in "lock job --wait=0", "lock job --wait=500ms echo ran", "elect job me --wait=0":
+            result = synod(*words.split(), "--ttl=1h", *here)
+            assert (result.returncode, result.stdout) == (REFUSED, b"") and b"gave up" in result.stderr
+            assert c.cli("get", "job/", "--prefix", "--count-only").stdout == b"1\n"
+            assert synod("lease", "list", *here).stdout == leases
+        waiter = subprocess.Popen([SYNOD, "lock", "job", "--wait=1h", *here, "true"])
+        wait_for(lambda: c.cli("get", "job/", "--prefix", "--count-only").stdout == b"2\n", "the waiter")
+    assert (holding.returncode, waiter.wait(PATIENCE)) == (OK, OK)
+
+
+def test_a_repeated_flag_gets_a_note_and_the_last_value_wins(c):
+    for command, flag, advice in (
+        ("get", "endpoints", "commas"),
+        ("cert", "hosts", "commas"),
+        ("repair plan", "data-dir", "plain arguments"),
+        ("dump log", "data-dir", "once for each"),
+        ("get", "password", "counts"),
+    ):
+        said = synod(*command.split(), f"--{flag}=secret1", f"--{flag}=secret2", "--help").stderr.decode()
+        assert f"--{flag} is repeated" in said and advice in said and "secret" not in said
+    assert c.cli("put", "twice", "--value=1", "--value=2").returncode == OK
+    result = c.cli("get", "twice", "--raw", "--endpoints", c[1].endpoint)
+    assert (result.stdout, result.stderr) == (b"2", b"")
+
+
+def test_errors_advise_only_what_fits_and_keep_the_users_text(c):
+    for words in "k v --cas", "--cas k v", "k --cas --value v", "k v --ttl=x", "k v --lease":
+        result = c.cli("put", *words.split())
+        assert result.returncode == USAGE and b"put -- before" not in result.stderr
+    for key in "synod status", "see 'synod why' now":
+        assert c.cli("get", key, "--fail").stderr.decode().endswith(f"'{key}'\n")
+
+
+def test_a_terminal_gets_the_outcome_and_the_next_step_on_their_own_lines():
+    with Cluster(nodes=1) as frozen:
+        frozen.start()
+        frozen[1].pause()
+        shown = at_terminal(frozen, "put", "k", "v", timeout="1s")
+        assert re.search(r"\n(the outcome is unknown.*\nsee 'synod status|nothing was done\n)", shown), shown
+        frozen[1].resume()
+        assert "\n'synod status " in at_terminal(frozen, "get", "k", "--rev", str(2**62))
+        assert frozen.cli("get", "k", "--rev", 2**62).stderr.count(b"\n") == 1
+
+
+def test_columns_line_up_in_any_script(c):
+    widths = {"w/ok": 4, "w/日本": 6, "w/✅": 4, "w/สวัสดี": 6, "w/नमस्ते": 6}
+    for key in widths:
+        c.put(key, "x")
+    head, *rows = c.cli("get", "w/", "--prefix", "-w", "table").stdout.decode().splitlines()
+    cells = [re.match(r"(\S+)( +)", row) for row in rows]
+    assert [widths[cell[1]] + len(cell[2]) for cell in cells] == [head.index("MODIFIED")] * len(widths)
+
+
+def test_nodes_that_are_only_in_the_file_do_not_pass_for_members():
+    with LocalCluster(1) as local:
+        local.command("up", "--detach")
+        file = Path(local.dir, "cluster.yaml")
+        peer, client = free_ports(2)
+        added = f'    - {{id: 2, name: n2, peer: "127.0.0.1:{peer}", client: "127.0.0.1:{client}"}}\n'
+        file.write_text(re.sub(r".*id: 1.*\n", lambda line: line[0] + added, file.read_text()))
+        for words in "restart", "start n2", "up --detach", "status":
+            result = synod("cluster", *words.split(), "--dir", local.dir)
+            assert result.returncode == LOCAL and b"not members (n2)" in result.stderr, result
+        local.command("engine", "paxos", "--timeout=1m")
+        wait_for(lambda: b"n2 is skipped" in synod("cluster", "status", "--dir", local.dir).stderr, "the note")
+        assert not Path(local.dir, "n2").exists()
 
 
 def test_released_abbreviations_keep_their_meaning(c):

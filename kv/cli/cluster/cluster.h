@@ -59,6 +59,7 @@ struct cluster {
     bool tls;              /* --tls */
     const char *certs;     /* DIR/certs if it counts, else NULL */
     bool changed;          /* a node knows a later configuration than the first */
+    uint64_t outsiders; /* a bit for each node that was added to the file after the bootstrap */
     bool interrupted;      /* a signal has ended the wait for a node */
     uint64_t port_wait_ms; /* how long a connection may block a port; 0: the default */
 };
@@ -106,6 +107,9 @@ uint32_t cluster_running(const struct cluster *c);
 
 /* Reads the members, and sets cli->endpoints, cli->tls and c->certs. Returns an exit code. */
 int cluster_use_endpoints(struct cluster *c);
+
+/* After cluster_use_endpoints, fails if one of this set of nodes is only in the file. */
+int cluster_check_members(const struct cluster *c, uint64_t set);
 
 /* Whether no node has data yet. */
 bool cluster_is_new(const struct cluster *c);

@@ -221,16 +221,27 @@ const char *cluster_read_members(struct cluster *c)
     for (uint32_t i = 0; i < count; i++) {
         struct node_card card;
         node_card_load(&card, cluster_path(c, names[i], ""));
-        if (card.members.number > now->number) {
+        if (card.members.number > now->number || newest.id == 0) {
             node_card_load(&newest, cluster_path(c, names[i], "")); /* it points into itself */
         }
     }
     c->changed = now->number > 0;
-    if (!c->changed) {
-        return NULL;
-    }
+    c->outsiders = 0;
     for (uint32_t i = 0; i < count; i++) {
         owners[i] = owner(c, now, names[i]);
+        if (newest.id == 0 || owners[i] != 0 || i >= c->config->cluster.members_count) {
+            continue;
+        }
+        if (!c->changed && configuration_member(now, c->config->cluster.members[i].id) == NULL) {
+            c->outsiders |= UINT64_C(1) << i;
+        } else if (c->changed && !node_dir_has(c->dir, names[i])) {
+            skipped = text_in(c->arena,
+                              "%s\n%s is skipped: cluster.yaml lists it, but it is not a member",
+                              skipped != NULL ? skipped : "", names[i]);
+        }
+    }
+    if (!c->changed) {
+        return NULL;
     }
     struct config_member *members = arena_alloc(c->arena, count * sizeof *members);
     uint32_t found = 0;

@@ -177,6 +177,25 @@ int cluster_use_endpoints(struct cluster *c)
     return CLI_OK;
 }
 
+int cluster_check_members(const struct cluster *c, uint64_t set)
+{
+    const char *names[NODES_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < c->config->cluster.members_count; i++) {
+        if (((set & c->outsiders) >> i & 1) != 0) {
+            names[count++] = c->config->cluster.members[i].name;
+        }
+    }
+    if (count == 0) {
+        return CLI_OK;
+    }
+    return cli_fail(c->cli, CLI_LOCAL,
+                    "%s lists nodes that are not members (%s), and its list applies only to a new "
+                    "cluster; remove them from the file, and add them as 'synod help member add' "
+                    "describes",
+                    cluster_path(c, "cluster", ".yaml"), cli_join(c->cli, names, count, ", "));
+}
+
 bool cluster_is_paused(int64_t pid)
 {
     return pid > 0 && fault_process_is_stopped((uint32_t) pid);

@@ -38,7 +38,7 @@ int cli_make_range(struct cli *cli, const struct cli_args *args, bool prefix, bo
 
 /* ---- put ---- */
 
-enum { PUT_PREV_KV, PUT_LEASE, PUT_TTL, PUT_VALUE };
+enum { PUT_PREV_KV, PUT_LEASE, PUT_TTL, PUT_VALUE, PUT_IGNORE_LEASE, PUT_IGNORE_VALUE };
 
 static const struct cli_flag put_flags[] = {
     [PUT_PREV_KV] = {"prev-kv", 0, FLAG_SWITCH, NULL, "also print the previous value", NULL},
@@ -47,6 +47,10 @@ static const struct cli_flag put_flags[] = {
                  "delete the key after this time, by a new lease", NULL},
     [PUT_VALUE] = {"value", 0, FLAG_TEXT, "TEXT", "the value, whatever it is; never reads stdin",
                    NULL},
+    [PUT_IGNORE_LEASE] = {"ignore-lease", 0, FLAG_SWITCH, NULL,
+                          "keep the lease of the key, which must exist", NULL},
+    [PUT_IGNORE_VALUE] = {"ignore-value", 0, FLAG_SWITCH, NULL,
+                          "keep the value of the key, which must exist", NULL},
 };
 
 /* If the put fails afterwards, this lease expires by itself. */
@@ -89,6 +93,15 @@ static int run_put(struct cli *cli, const struct cli_args *args)
     if (v[PUT_TTL].set && v[PUT_LEASE].set) {
         return cli_fail(cli, CLI_USAGE, "give only one of --ttl and --lease");
     }
+    put.ignore_lease = v[PUT_IGNORE_LEASE].set;
+    put.ignore_value = v[PUT_IGNORE_VALUE].set;
+    if (put.ignore_lease && (v[PUT_TTL].set || v[PUT_LEASE].set)) {
+        return cli_fail(cli, CLI_USAGE, "give only one of --ttl, --lease and --ignore-lease");
+    }
+    if (put.ignore_value && text != NULL) {
+        return cli_fail(cli, CLI_USAGE, "give only one of a value and --ignore-value");
+    }
+    from_stdin = from_stdin && !put.ignore_value;
     int code = v[PUT_LEASE].set ? cli_parse_lease(cli, v[PUT_LEASE].text, &put.lease) : CLI_OK;
     if (code != CLI_OK) {
         return code;
@@ -129,7 +142,7 @@ const struct cli_command cli_put = {
         "Without VALUE, or with '-', reads the value from stdin, byte for byte. Empty stdin is\n"
         "accepted only with '-'. OK means that a majority has the value on disk. If the\n"
         "connection breaks, synod retries at another endpoint, and the cluster applies the\n"
-        "request only once.\n",
+        "request only once. Without --ttl, --lease or --ignore-lease, the key never expires.\n",
     .examples = "  synod put greeting hello\n"
                 "  synod put -- --key-with-dashes value\n"
                 "  synod put offset --value -5 --ttl 30s\n"

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/keys/lease_id.h"
+#include "kv/cli/retry_reasons.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -197,7 +198,7 @@ static int keep_alive(struct cli *cli, const struct Api__LeaseKeepAliveRequest *
                                   .timeout_ms = cli->timeout_ms,
                                   .endpoint = CLIENT_ANY};
     uint64_t ttl_ms = 0;
-    bool waits = false;
+    struct retry_reasons reasons = {0};
     for (;;) {
         struct client_result result = cli_try(cli, call, &renew->base);
         const struct Api__LeaseKeepAliveResponse *lease =
@@ -205,14 +206,14 @@ static int keep_alive(struct cli *cli, const struct Api__LeaseKeepAliveRequest *
         if (lease == NULL && (ttl_ms == 0 || cli_is_denied(result.text))) {
             return cli_fail_result(cli, &result);
         }
-        if (lease == NULL && !waits) {
+        if (lease == NULL && retry_reasons_add(&reasons, result.endpoint, result.text)) {
             cli_note("synod lease keep-alive: cannot renew (%s); still trying", result.text);
         }
-        waits = lease == NULL;
-        if (waits) {
+        if (lease == NULL) {
             client_blocking_wait(cli->client, CLI_RETRY_MS, -1);
             continue;
         }
+        reasons = (struct retry_reasons){0};
         if (lease->ttl <= 0) {
             return cli_fail(cli, CLI_REFUSED, LEASE " has expired or was revoked; grant a new one",
                             renew->id);

@@ -24,6 +24,7 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/keys/cli_child.h"
 #include "kv/cli/keys/lease_id.h"
+#include "kv/cli/retry_reasons.h"
 #include "net/http/grpc.h"
 #include "proto/election.pb-c.h"
 #include "proto/lock.pb-c.h"
@@ -42,6 +43,8 @@ struct lock {
     int signals;          /* a signalfd */
     int signal;           /* one that has asked us to end, or 0 */
     int code;
+    uint64_t give_up_ms; /* when --wait ends */
+    struct retry_reasons reasons;
 
     bool asking;                 /* a call of `ask` is open */
     struct client_result answer; /* of the last one; we own its text and message */
@@ -132,6 +135,14 @@ static void note_denial(struct lock *l, const struct client_result *result)
     }
 }
 
+static void note_retry(struct lock *l, const struct client_result *result)
+{
+    if (!l->denied && retry_reasons_add(&l->reasons, result->endpoint, result->text)) {
+        cli_note("synod %s: a request for the lease failed (%s); still trying",
+                 l->cli->command->name, result->text);
+    }
+}
+
 static struct client_result write_lease(struct lock *l, const char *path,
                                         const struct ProtobufCMessage *request)
 {
@@ -160,7 +171,7 @@ static struct client_result grant(struct lock *l)
 }
 
 /* Revokes the lease, and so deletes the key. False if that failed; l->lease then stays. */
-static bool release(struct lock *l)
+static bool release(struct lock *l, bool retries)
 {
     struct Api__LeaseRevokeRequest request = API__LEASE_REVOKE_REQUEST__INIT;
     request.id = l->lease;
@@ -169,6 +180,9 @@ static bool release(struct lock *l)
         struct client_result result = write_lease(l, CLIENT_LEASE_REVOKE, &request.base);
         note_denial(l, &result);
         l->lease = result.status == GRPC_OK || result.status == GRPC_NOT_FOUND ? 0 : l->lease;
+        if (l->lease != 0 && retries) {
+            note_retry(l, &result);
+        }
     }
     return l->lease == 0;
 }
@@ -226,11 +240,15 @@ static bool renew(struct lock *l, int32_t endpoint)
         cli_decode(l->cli, &result, &api__lease_keep_alive_response__descriptor);
     note_denial(l, &result);
     l->gone |= lease != NULL && lease->ttl <= 0;
+    if (lease == NULL && !is_lost(l)) {
+        note_retry(l, &result);
+    }
     if (lease == NULL || l->gone) {
         return false;
     }
     l->renewed_ms = sent_ms;
     l->denied = false;
+    l->reasons = (struct retry_reasons){0};
     return true;
 }
 
@@ -278,6 +296,39 @@ static void on_turn(void *ctx, const struct client_result *result)
     client_blocking_wake(l->cli->client);
 }
 
+/* Once --wait is over, this sets l->code, unless nobody is ahead of us. So even the shortest wait
+ * gets a lock that is free. */
+static void check_wait(struct lock *l)
+{
+    if (ms_until(l->give_up_ms) > 0 || l->code != CLI_OK || l->signal != 0) {
+        return;
+    }
+    const uint64_t until_ms = l->give_up_ms + l->cli->timeout_ms;
+    const struct client_request call = {.path = CLIENT_RANGE,
+                                        .timeout_ms = timeout_ms(l, until_ms),
+                                        .endpoint = CLIENT_ANY};
+    struct Api__RangeRequest oldest = API__RANGE_REQUEST__INIT;
+    oldest.key = PB_DATA(bytes_str(cli_format(l->cli, "%s/", l->name)));
+    oldest.range_end = PB_DATA(bytes_str(cli_format(l->cli, "%s%c", l->name, '/' + 1)));
+    oldest.sort_target = API__RANGE_REQUEST__SORT_TARGET__CREATE;
+    oldest.sort_order = API__RANGE_REQUEST__SORT_ORDER__ASCEND;
+    oldest.limit = 1;
+    const struct client_result result = ask(l, call, &oldest.base);
+    const struct Api__RangeResponse *range =
+        cli_decode(l->cli, &result, &api__range_response__descriptor);
+    if (l->key.size > 0 || l->code != CLI_OK) {
+        return; /* The Lock or Campaign call has ended meanwhile. */
+    }
+    if (range != NULL && range->n_kvs > 0 && range->kvs[0]->lease != l->lease) {
+        l->code = cli_fail(l->cli, CLI_REFUSED, "gave up waiting for '%s': another client holds it",
+                           l->name);
+    } else if (range == NULL || ms_until(until_ms) == 0) {
+        l->code = cli_fail(l->cli, CLI_TIMED_OUT,
+                           "gave up waiting for '%s': %s; see 'synod status'", l->name,
+                           range == NULL ? result.text : "no response");
+    }
+}
+
 /* Keep-alives go to the same node: they show that it still serves. */
 static void queue_at(struct lock *l, int32_t endpoint)
 {
@@ -300,8 +351,11 @@ static void queue_at(struct lock *l, int32_t endpoint)
     blob_unref(request.message);
     l->queued = true;
     do {
-        rest(l, ms_until(renewal_ms(l)));
-    } while (l->queued && l->signal == 0 && renew(l, endpoint) && l->queued);
+        rest(l, u64_min(ms_until(renewal_ms(l)), u64_max(ms_until(l->give_up_ms), CLI_RETRY_MS)));
+        if (l->queued) {
+            check_wait(l);
+        }
+    } while (l->queued && l->signal == 0 && l->code == CLI_OK && renew(l, endpoint) && l->queued);
     client_cancel(client, call);
 }
 
@@ -309,12 +363,14 @@ static void queue_at(struct lock *l, int32_t endpoint)
 static const struct Api__RangeResponse *acquire(struct lock *l)
 {
     for (bool first = true; l->code == CLI_OK; first = false) {
-        if (release(l)) { /* else we would wait behind our old key until it expires */
+        if (release(l, true)) { /* else we would wait behind our old key until it expires */
             struct client_result granted = grant(l);
             if (l->lease != 0) {
                 queue_at(l, granted.endpoint);
             } else if (first || cli_is_final(&granted)) {
                 l->code = cli_fail_result(l->cli, &granted);
+            } else {
+                note_retry(l, &granted);
             }
         } else if (l->denied) {
             l->code = CLI_REFUSED;
@@ -327,6 +383,8 @@ static const struct Api__RangeResponse *acquire(struct lock *l)
         } else if (held != NULL && !is_lost(l)) {
             return held;
         }
+        l->key.size = 0;
+        check_wait(l);
     }
     return NULL;
 }
@@ -403,13 +461,15 @@ static int hold_until_signal(struct lock *l, const struct Api__RangeResponse *he
 
 /* ---- The commands ---- */
 
-enum { F_TTL, F_LISTEN };
+enum { F_TTL, F_WAIT, F_LISTEN };
 
 static const struct cli_flag flags[] = {
     [F_TTL] = {"ttl", 0, FLAG_DURATION, "TIME",
                "how long others wait if this process dies (default " HELP_NUMBER(
                    TTL_DEFAULT_S) "s)",
                NULL},
+    [F_WAIT] = {"wait", 0, FLAG_DELAY | FLAG_IN_FULL, "TIME",
+                "exit with 1 if another client still holds it after this time", NULL},
     [F_LISTEN] = {"listen", 'l', FLAG_SWITCH, NULL, "print the current leader and each new one",
                   NULL},
 };
@@ -422,6 +482,8 @@ static int run(struct lock *l, const struct cli_args *args)
     }
     l->ttl_ms =
         args->values[F_TTL].set ? (uint64_t) args->values[F_TTL].number : TTL_DEFAULT_S * 1000;
+    const struct cli_value *wait = &args->values[F_WAIT];
+    l->give_up_ms = wait->set ? cli_boot_ms() + (uint64_t) wait->number : UINT64_MAX;
     l->signals = open_signals();
     if (l->signals < 0) {
         return cli_fail(l->cli, CLI_LOCAL, "cannot wait for signals: %s", strerror(errno));
@@ -432,7 +494,7 @@ static int run(struct lock *l, const struct cli_args *args)
         l->code = l->command != NULL ? hold_for_command(l, held) : hold_until_signal(l, held);
     }
     /* After the deadline, whoever waits for our exit has to see it before the lease expires. */
-    if (ms_until(deadline_ms(l)) > 0 && !release(l)) {
+    if (ms_until(deadline_ms(l)) > 0 && !release(l, false)) {
         cli_note("synod %s: cannot release '%s'; it will be released when the lease expires",
                  l->cli->command->name, l->name);
     }
@@ -456,7 +518,7 @@ const struct cli_command cli_lock = {
     .summary = "hold a lock while a command runs, or until Ctrl-C",
     .description =
         "Waits for the lock, runs COMMAND, releases the lock and exits with the command's status.\n"
-        "Without COMMAND, prints the lock's key. --timeout limits each request, not the wait.\n"
+        "Without COMMAND, prints the lock's key. --wait limits the wait, --timeout a request.\n"
         "Forwards SIGINT, SIGTERM, SIGHUP and SIGQUIT, and then kills any processes that the\n"
         "command leaves behind. If a node fails, holders keep their locks and its waiters queue\n"
         "again. Every key under NAME/ counts as a waiter, so don't store data there.\n\n"
@@ -468,10 +530,11 @@ const struct cli_command cli_lock = {
         "SYNOD_LOCK_REV, which increases with each holder, to the resource as a fencing token.\n"
         "SYNOD_LOCK_KEY is the lock's key. ETCD_LOCK_REV and ETCD_LOCK_KEY have the same values.\n",
     .examples = "  synod lock backup -- rsync -a data/ archive/\n"
+                "  synod lock report --wait 0 -- ./report.sh     # only if the lock is free\n"
                 "  synod lock schema --ttl 30 -- sh -c 'migrate --token $SYNOD_LOCK_REV'\n"
                 "  synod lock maintenance -w json     # header.revision is the fencing token\n",
     .flags = flags,
-    .flags_count = F_TTL + 1,
+    .flags_count = F_WAIT + 1,
     .client = true,
     .run = run_lock,
 };
@@ -481,6 +544,9 @@ static int run_elect(struct cli *cli, const struct cli_args *args)
     struct lock l = {.cli = cli, .value = args->words_count > 1 ? args->words[1] : NULL};
     if (args->values[F_LISTEN].set == (l.value != NULL)) {
         return cli_fail(cli, CLI_USAGE, "give either a VALUE to campaign with, or --listen");
+    }
+    if (args->values[F_LISTEN].set && args->values[F_WAIT].set) {
+        return cli_fail(cli, CLI_USAGE, "give only one of --listen and --wait");
     }
     return l.value == NULL ? cli_listen(cli, args->words[0]) : run(&l, args);
 }

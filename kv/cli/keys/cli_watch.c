@@ -14,6 +14,7 @@
 #include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/keys/cli_child.h"
+#include "kv/cli/retry_reasons.h"
 #include "net/http/grpc.h"
 #include "proto/election.pb-c.h"
 #include "proto/pb.h"
@@ -153,6 +154,7 @@ static int follow(struct stream *s)
 {
     bool begun = false;
     bool waits = false;
+    struct retry_reasons reasons = {0};
     s->code = cli_connect(s->cli);
     while (goes_on(s)) {
         struct client_result found = check(s, CLIENT_ANY);
@@ -164,10 +166,11 @@ static int follow(struct stream *s)
                 cli_note("synod %s: resuming at %s", s->cli->command->name,
                          s->cli->endpoints[found.endpoint]);
             }
+            reasons = (struct retry_reasons){0};
             follow_at(s, found.endpoint);
         } else if (!begun || cli_is_denied(found.text)) {
             return cli_fail_result(s->cli, &found);
-        } else if (!waits) {
+        } else if (retry_reasons_add(&reasons, found.endpoint, found.text)) {
             cli_note("synod %s: no node is available (%s); still trying", s->cli->command->name,
                      found.text);
         }

@@ -465,6 +465,7 @@ static int run_up(struct cli *cli, const struct cli_args *args)
         code = v[UP_RESTORE].set ? configure_restored(&c, args) : configure(&c, args);
     }
     code = code != CLI_OK ? code : cluster_use_endpoints(&c);
+    code = code != CLI_OK ? code : cluster_check_members(&c, UINT64_MAX);
     if (code == CLI_OK) {
         other_data_warn_of_serve(&c);
     }

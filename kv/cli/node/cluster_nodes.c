@@ -132,6 +132,9 @@ static int show_status(const struct targets *t, const struct cli_value *format)
         print_processes(t);
         cluster_print_faults(t->cluster, &faults);
     }
+    if (cluster_check_members(t->cluster, t->all) != CLI_OK) {
+        return CLI_LOCAL;
+    }
     return code != CLI_OK ? code : cli_status_exit(cli, rows);
 }
 
@@ -162,7 +165,10 @@ static int start_each(const struct targets *t, uint32_t set, const struct cli_va
 {
     struct cluster *c = t->cluster;
     const bool restarts = c->cli->command == &cli_cluster_restart;
-    int result = CLI_OK;
+    int result = cluster_check_members(c, set);
+    if (result != CLI_OK) {
+        return result;
+    }
     for (const struct config_warning *w = c->config->warnings; w != NULL; w = w->next) {
         cli_note("warning: %s: %s", w->place, w->text);
     }
