@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from synod_cluster import OK, SYNOD, Cluster, synod, wait_for
+from synod_cluster import OK, PATIENCE, SYNOD, Cluster, synod, wait_for
 
 # Each command, and words that it prints again once it has reconnected.
 COMMANDS = {
@@ -27,7 +27,7 @@ def test_commands_take_renewed_files_and_keep_the_old_ones_until_then():
         files = {"cacert": "ca.crt", "cert": "user-root.crt", "key": "user-root.key"}
         return [
             f"--endpoints={c[1].endpoint}",
-            "--timeout=1m",
+            f"--timeout={PATIENCE / 3:.0f}s",  # A request in flight reports its failure only after this.
             *(f"--{k}={top / folder / v}" for k, v in files.items()),
         ]
 
@@ -42,8 +42,9 @@ def test_commands_take_renewed_files_and_keep_the_old_ones_until_then():
     def stop_node():
         c[1].kill()
         all_say("connection refused")
-        for _, log in running.values():
-            os.truncate(log, 0)
+        for command, (_, log) in running.items():
+            if COMMANDS[command]:  # The lock may not have reconnected, and would not repeat its reason.
+                os.truncate(log, 0)
 
     tls = {"cert": "node/node-n1.crt", "key": "node/node-n1.key", "ca": "node/ca.crt"}
     with Cluster(1, sections={"tls": tls}) as c, contextlib.ExitStack() as stack:
@@ -75,7 +76,7 @@ def test_commands_take_renewed_files_and_keep_the_old_ones_until_then():
         install("old", "client")
         install("new", "node")
         c[1].start()
-        all_say("certificate")
+        all_say("--cacert")
         install("new", "client")
         all_say()
         running["lock held --ttl 1h"][0].terminate()
