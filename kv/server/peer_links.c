@@ -135,6 +135,11 @@ static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
     if (up) {
         p->news.reason[0] = '\0';
         DIAG_INFO("connected to node %u (%s, %s)", peer, p->name, p->address.text);
+        const char *fallback = transport_fallback(l->transport, peer);
+        if (fallback[0] != '\0') {
+            DIAG_WARN("%s does not lead to node %u; using %s, from where that node has connected",
+                      p->address.text, peer, fallback);
+        }
         /* Bitnami's script takes etcd's line as proof that this node is still a member. */
         const struct server_context *c = l->context;
         if (c->options->as_etcd &&
