@@ -21,6 +21,7 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 	  @echo 'install: synod-sim play can only write replays; for the playground, run make playground and install again')
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault' lab/faults/*.fault
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault/suite' lab/faults/suite/*.fault
+	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/synod/fault/series' lab/faults/series/*.fault
 	install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod' LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md
 	for part in docs/ docs/*/; do \
 	  install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/doc/synod/'$$part $$part*.* || exit 1; \

@@ -24,6 +24,10 @@ enum { ERROR_MAX = 8192, COLUMNS = 79 };
 
 const char *const cmd_modes[] = {"safety", "liveness", NULL};
 
+#define SERIES_ADVICE                                                                              \
+    "for a series, write a list such as `nodes {3,5,7}` in a script, and run "                     \
+    "`synod-sim compare SCRIPT`"
+
 static const struct cmd_flag help_flag[] = {{"help", 'h', .help = "show this help"}, {0}};
 
 int cmd_wrong(struct buf *error, const char *format, ...)
@@ -172,6 +176,9 @@ static int parse_value(const struct cmd_flag *f, struct cli_value *v, struct buf
         return cmd_wrong(error, "--%s: bad time \"%.80s\"; write it like 1.5s, 20ms or 300us%s%s",
                          f->name, v->text, between, cause);
     }
+    if (err != OK && strcmp(f->name, "nodes") == 0 && strchr(v->text, ',') != NULL) {
+        return cmd_wrong(error, "--nodes takes one number; " SERIES_ADVICE);
+    }
     if (err != OK || number > INT64_MAX || number < f->least || number > f->most) {
         double unit = is_time ? 1e6 : 1;
         return cmd_wrong(error, "--%s %.80s: %s%sit must be a %s from %.19g to %.19g", f->name,
@@ -232,7 +239,10 @@ static int parse(const struct cmd_view *v, int argc, char **argv, struct cmd_arg
     for (uint32_t i = 0; i < args->flags_count && err == OK; i++) {
         err = parse_value(args->flags[i], &args->cli.values[i], error);
     }
-    if (err == OK && args->cli.words_count > c->words_max) {
+    if (err == OK && args->cli.words_count > 0 && strcmp(c->name, "sweep") == 0) {
+        err = cmd_wrong(error, "unexpected \"%.80s\"; sweep draws its own scripts from seeds; %s",
+                        args->cli.words[0], SERIES_ADVICE);
+    } else if (err == OK && args->cli.words_count > c->words_max) {
         err = cmd_wrong(error, "unexpected \"%.80s\"; see %s --help", args->cli.words[c->words_max],
                         who);
     }

@@ -39,6 +39,9 @@ struct cmd_flag {
 
 #define CMD_STORE                                                                                  \
     {"store", 0, FLAG_TEXT, "STORE", .help = "with --real: the log's store, segments or leveldb"}
+#define CMD_CLASSIC                                                                                \
+    {"classic", 0, FLAG_SWITCH | FLAG_IN_FULL,                                                     \
+     .help = "run a script without Synod's extensions to the papers, as compare --classic does"}
 #define CMD_NUMBER(name, letter, least, most, text)                                                \
     {name, letter, FLAG_NUMBER, "N", text, least, most, NULL}
 
@@ -198,6 +201,7 @@ struct cmd_target {
     uint64_t seed;
     struct swarm_options swarm;
     bool real;        /* It runs on real processes. */
+    bool classic;     /* It runs without the extensions (classic.h). */
     const char *etcd; /* the program, if the engine is etcd */
 };
 

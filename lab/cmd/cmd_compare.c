@@ -20,6 +20,7 @@
 #include "lab/real/etcd/etcd.h"
 #include "lab/scenario/classic.h"
 #include "lab/scenario/resize.h"
+#include "lab/scenario/series/series.h"
 
 enum {
     SEEDS_TEXT_MAX = 96,
@@ -36,7 +37,7 @@ static const struct cmd_flag both_flags[] = {
     CMD_NUMBER(
         "trials", 0, 1, COMPARE_TRIALS_MAX,
         "number of trials (compare: " HELP_NUMBER(TRIALS_SIM) " per script and engine, "
-        HELP_NUMBER(TRIALS_SITUATIONS) " with --situations, "
+        HELP_NUMBER(TRIALS_SITUATIONS) " with --situations or a series, "
         HELP_NUMBER(TRIALS_REAL) " with --real; figures: depends on the figure)"),
     {"seed", 's', FLAG_TEXT, "SEED",
      .help = "seed of the first trial; later trials count up (compare: the script's; figures: 1)"},
@@ -226,7 +227,8 @@ static void announce(const struct compare_options *o)
         struct table t;
         table_init(&t, o->classic ? CLASSIC_TEXT
                                   : "`make compare` also takes REAL=1 (real processes), CLASSIC=1 "
-                                    "(no extensions to the papers) and ALL=1 (more situations).");
+                                    "(no extensions to the papers) and ALL=1 (more situations). "
+                                    "For plots against a parameter, see docs/learn/series.md.");
         table_text(&t, stderr, cmd_columns(), false);
         table_release(&t);
     }
@@ -327,6 +329,9 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
     } else if (result == OK) {
         result = library_load(args->cli.words, args->cli.words_count, &scripts, &count, error);
     }
+    for (uint32_t i = 0; i < count && result == OK && cmd_given(args, "nodes"); i++) {
+        result = series_check_resize(scripts[i].path, &scripts[i].scenario, error);
+    }
     if (result == OK && cmd_given(args, "list")) {
         for (uint32_t i = 0; i < count; i++) {
             (void) printf("%s\n    %s\n", scripts[i].name, scripts[i].scenario.about);
@@ -340,6 +345,9 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
         }
         options.scripts = scripts;
         options.scripts_count = count;
+        if (situation_has_series(&options) && !cmd_given(args, "trials") && !options.run.real) {
+            options.run.trials = TRIALS_SITUATIONS;
+        }
         result = run_scripts(&options, args, error);
     }
     library_release(scripts, count);
@@ -355,8 +363,10 @@ const struct cmd cmd_compare = {
         "and checks each run. Prints the longest pause, the failed calls and the median\n"
         "put of each script, and when to choose which engine. Also writes all measures\n"
         "as HTML, JSON and CSV. SCRIPT is a file or a name from --list; by default, all\n"
-        "built-in scripts are run, and only a summary is printed.\n",
+        "built-in scripts are run, and only a summary is printed. A script with a list,\n"
+        "such as `nodes {3,5,7}`, is a series: the page plots a point for each value.\n",
     .notes = "  synod-sim compare isolate-leader --trials 200\n"
+             "  synod-sim compare by-election-timeout\n"
              "  synod-sim compare --real crash-leader isolate-leader\n"
              "\n"
              "Exit codes: 0 every result was as its script expects; 1 one was not, or all\n"

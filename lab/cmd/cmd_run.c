@@ -2,7 +2,9 @@
  * cmd_run.c - synod-sim run: one seed or one scenario, judged.
  */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -13,6 +15,7 @@
 #include "lab/compare/probed_run.h"
 #include "lab/real/etcd/etcd.h"
 #include "lab/real/real.h"
+#include "lab/scenario/series/series.h"
 
 enum { TEXT_MAX = 8192, SCENARIO_MAX = 2 * 1024 * 1024, LIMIT_S = 600 };
 
@@ -32,6 +35,7 @@ static const struct cmd_flag flags[] = {
     {"counts", .help = "print all counters, and the rare code paths that were reached"},
     {"quiet", 'q', .help = "print only one line for a green run, and measure no downtime"},
     {"no-fork", .help = "run in this process, so that a debugger can catch a crash"},
+    CMD_CLASSIC,
     {0},
 };
 
@@ -202,20 +206,49 @@ out:
     return err;
 }
 
+/* An error outranks a red run, which outranks a void one. */
+static int worse_result(int so_far, int next)
+{
+    return next < 0 || (next != CMD_GREEN && so_far != CMD_RED) ? next : so_far;
+}
+
 /* The target's engine, or all. */
-static int run_engines(const struct cmd_args *args, struct cmd_target *target, struct run *r,
+static int run_engines(const struct cmd_args *args, struct cmd_target target, struct run *r,
                        struct buf *error)
 {
     int result = CMD_GREEN;
-    if (target->engine != NULL || r->trace->file != NULL || r->history->file != NULL ||
-        cmd_given(args, "print")) {
-        return run_one(args, target, r, error);
+    if (target.engine != NULL) {
+        return run_one(args, &target, r, error);
     }
     for (uint32_t i = 0; engine_at(i) != NULL && result >= 0; i++) {
-        target->engine = engine_at(i);
-        int one = run_one(args, target, r, error);
-        result = one < 0 || (one != CMD_GREEN && result != CMD_RED) ? one : result; /* red > void */
+        target.engine = engine_at(i);
+        result = worse_result(result, run_one(args, &target, r, error));
     }
+    return result;
+}
+
+/* Runs each point of a series, or else the target itself. A pipe can be read only once. */
+static int run_points(const struct cmd_args *args, struct cmd_target target, struct run *r,
+                      struct buf *error)
+{
+    const char *file = target.path;
+    struct series series;
+    struct stat status;
+    if (r->trace->file != NULL || r->history->file != NULL || cmd_given(args, "print")) {
+        return run_one(args, &target, r, error);
+    }
+    if (file == NULL || stat(file, &status) != 0 || !S_ISREG(status.st_mode)) {
+        return run_engines(args, target, r, error);
+    }
+    int result = series_load(file, &series, error);
+    for (uint32_t i = 0; i < series.count && result >= 0; i++) {
+        const struct scenario *s = &series.points[i];
+        char *path = process_text("%s%s%s", file, scenario_is_point(s) ? "@" : "", s->point.value);
+        target.path = path;
+        result = worse_result(result, run_engines(args, target, r, error));
+        free(path);
+    }
+    series_release(&series);
     return result;
 }
 
@@ -275,10 +308,10 @@ static int run(const struct cmd_args *args, struct buf *error)
         }
     }
     if (result == OK) {
-        const struct cmd_target asked = target;
-        result = run_engines(args, &target, &r, error);
+        target.classic = cmd_given(args, "classic");
+        result = run_points(args, target, &r, error);
         if (result == CMD_GREEN && !cmd_given(args, "quiet") && !cmd_given(args, "print")) {
-            story_print_next(&asked, stdout);
+            story_print_next(&target, stdout);
         }
     }
     for (struct output *o = outputs; o < outputs + 2; o++) {
@@ -298,7 +331,8 @@ const struct cmd cmd_run = {
     .description =
         "Runs and checks one scenario, generated from a seed or read from a file. A\n"
         "scenario for any engine runs on each of them, unless you give --engine. A red\n"
-        "run prints the violated property, the time, and the command that reproduces it.\n",
+        "run prints the violated property, the time, and the command that reproduces it.\n"
+        "A script with a list of values runs each of them, and SCRIPT@VALUE only one.\n",
     .notes = "  synod-sim run raft:42\n"
              "  synod-sim run crash-leader --engine raft --real\n"
              "  synod-sim run watch-pauses --engine etcd --real\n"

@@ -22,6 +22,7 @@ static const struct cmd_flag flags[] = {
                "maximum number of events (" HELP_NUMBER(DIAGRAM_EVENTS_DEFAULT) "; up to "
                HELP_NUMBER(DIAGRAM_EVENTS_MAX) ")"),
     {"all", .help = "include heartbeats, gossip and events implied by others"},
+    CMD_CLASSIC,
     {0},
 };
 
@@ -118,6 +119,7 @@ static int run(const struct cmd_args *args, struct buf *error)
         err = cmd_target_parse(args, &target, error);
     }
     if (err == OK) {
+        target.classic = cmd_given(args, "classic");
         err = cmd_target_scenario(&target, &scenario, error);
     }
     if (err != OK) {

@@ -1,12 +1,10 @@
 /*
  * cmd_target.c - which run is meant, and by which build: see cmd.h.
  */
-#include <errno.h>
 #include <inttypes.h>
 #include <link.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -18,7 +16,9 @@
 #include "lab/cmd/cmd.h"
 #include "lab/compare/library.h"
 #include "lab/real/etcd/etcd.h"
+#include "lab/scenario/classic.h"
 #include "lab/scenario/resize.h"
+#include "lab/scenario/series/series.h"
 #include "lab/sim/sim.h"
 
 enum { BUILD_BYTES = 6 };
@@ -203,20 +203,6 @@ struct swarm_options cmd_swarm(const struct cmd_args *args)
     };
 }
 
-/* As scenario_load, but its error always names the file, and why a folder is none. */
-static int load_file(const char *path, struct scenario *ret, struct buf *error)
-{
-    struct stat status;
-    size_t before = error->size;
-    if (stat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
-        scenario_init(ret, NULL, 1); /* it is released also on failure */
-        return cmd_wrong(error, "%s: %s", path, strerror(EISDIR));
-    }
-    int err = scenario_load(path, ret, error);
-    return err != OK && error->size == before ? cmd_wrong(error, "%s: %s", path, err_text(err))
-                                              : err;
-}
-
 bool cmd_is_seed(const char *word)
 {
     const char *number = strchr(word, ':') == NULL ? word : strchr(word, ':') + 1;
@@ -237,17 +223,16 @@ static bool ends_in_number(const char *word)
 static int find_script(const char **path, struct buf *error)
 {
     static char found[PATH_MAX];
-    struct compare_script *scripts;
-    uint32_t count;
+    char *full = NULL;
     if (*path == NULL || strchr(*path, '/') != NULL || access(*path, F_OK) == 0) {
         return OK;
     }
-    int err = library_load((char *const *) path, 1, &scripts, &count, error);
+    int err = library_find(*path, &full, error);
     if (err == OK) {
-        (void) snprintf(found, sizeof found, "%s", scripts[0].path);
+        (void) snprintf(found, sizeof found, "%s", full);
         *path = found;
     }
-    library_release(scripts, count);
+    free(full);
     return err;
 }
 
@@ -301,10 +286,10 @@ int cmd_target_of(struct cmd_target_words words, struct swarm_options swarm,
     }
     int err = find_script(&t.path, error);
     if (err == OK && t.engine == NULL) {
-        struct scenario s;
-        err = load_file(t.path, &s, error);
-        t.engine = err == OK ? s.engine : NULL;
-        scenario_release(&s);
+        struct series s;
+        err = series_load(t.path, &s, error);
+        t.engine = err == OK ? s.points[0].engine : NULL;
+        series_release(&s);
     }
     *ret_target = t;
     return err;
@@ -314,14 +299,20 @@ int cmd_target_scenario(const struct cmd_target *target, struct scenario *ret_sc
                         struct buf *error)
 {
     struct scenario s;
-    if (target->engine == NULL) {
-        return cmd_wrong(error, "%s is for any engine: add --engine ENGINE", target->path);
+    if (target->classic && (target->path == NULL || target->engine == &etcd_engine)) {
+        return cmd_wrong(error, "--classic needs a script, and one of Synod's engines");
     }
     if (target->path == NULL) {
         swarm_scenario(target->engine, target->seed, &target->swarm, ret_scenario);
         return OK;
     }
-    int err = load_file(target->path, &s, error);
+    int err = scenario_load(target->path, &s, error);
+    if (err == OK && target->engine == NULL) {
+        err = cmd_wrong(error, "%s is for any engine: add --engine ENGINE", target->path);
+    }
+    if (err == OK && target->swarm.nodes != 0) {
+        err = series_check_resize(target->path, &s, error);
+    }
     if (err == OK && s.engine != NULL && s.engine != target->engine) {
         err = cmd_wrong(error, "%s is for engine %s; leave --engine out", target->path,
                         engine_name(s.engine));
@@ -345,6 +336,9 @@ int cmd_target_scenario(const struct cmd_target *target, struct scenario *ret_sc
     if (err != OK) {
         scenario_release(&s);
         return err;
+    }
+    if (target->classic) {
+        scenario_make_classic(&s);
     }
     *ret_scenario = s;
     return OK;
@@ -402,4 +396,5 @@ void cmd_target_print(const struct cmd_target *target, const char *command, FILE
         (void) fprintf(out, " --mode %s", cmd_modes[target->swarm.mode]);
     }
     (void) fputs(target->swarm.beyond ? " --beyond" : "", out);
+    (void) fputs(target->classic ? " --classic" : "", out);
 }

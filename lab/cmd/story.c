@@ -241,7 +241,7 @@ static void print_reproduce(const struct story *story, const struct run_result *
                     story->tls ? " --tls" : "", story->store != NULL ? " --store " : "",
                     story->store != NULL ? story->store : ""); /* it fits */
     print_command(story, "  reproduce  ", "run", flags, out);
-    if (r->red && !story->real) {
+    if (r->red && !story->real && !story->target->classic) {
         print_command(story, "  shrink     ", "shrink", "", out);
         print_command(story, "  film       ", "play", "", out);
     }
@@ -398,5 +398,5 @@ void story_print_next(const struct cmd_target *target, FILE *out)
     if (target->path != NULL && target->swarm.nodes != 0) {
         (void) fprintf(out, " --nodes %u", target->swarm.nodes);
     }
-    (void) fputc('\n', out);
+    (void) fputs(target->classic ? " --classic\n" : "\n", out);
 }

@@ -118,6 +118,7 @@ static void count_trial(struct compare_cell *cell, const struct measured *m)
     cell->estimated += m->estimated;
     cell->probed += m->probed;
     cell->stranded += m->stranded;
+    cell->overloaded += m->overloaded;
     cell->voids += m->outcome == OUTCOME_VOID;
     cell->missing += m->missing;
     if (m->missing && cell->first_missing == NULL) {
@@ -383,11 +384,11 @@ char *compare_trial_command(const struct compare_options *o, const struct compar
     char *text = NULL;
     int size =
         asprintf(&text, "%s %s%s%s%s %s --engine %s --seed %" PRIu64 "%s", o->run.program,
-                 o->run.real ? "compare --real" : o->classic ? "compare" : "run --scenario",
+                 o->run.real ? "compare --real" : "run --scenario",
                  o->netns ? " --netns" : "",
                  o->store != NULL ? " --store " : "", o->store != NULL ? o->store : "",
                  script_words(o, script).text, engine_name(engine), seed,
-                 o->run.real || o->classic ? " --trials 1" : "");
+                 o->run.real ? " --trials 1" : "");
     ASSERT(size > 0);
     return with_etcd(text, o, engine);
 }

@@ -53,7 +53,7 @@ struct compare_cell {
     uint32_t wrong; /* not as the script expects, see outcome_is_expected; broken ones too */
     uint32_t undecided;
     uint32_t missed; /* trials that are red for an `expect` line alone; their numbers count */
-    uint32_t estimated, probed, stranded; /* trials of which struct measured says so */
+    uint32_t estimated, probed, stranded, overloaded; /* trials of which struct measured says so */
     uint32_t voids; /* trials that missed a `require` line; they are wrong, too */
     uint32_t missing; /* trials in which something of the script never happened */
     double offered, unsent; /* the operations of a `rate` in all trials, and those never sent */

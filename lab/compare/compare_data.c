@@ -43,6 +43,10 @@ static void put_measure(struct json *j, const struct comparison *c, const struct
     struct samples samples =
         experiment_samples(&c->e, engine_name(cell->engine), cell->script->name, measure);
     stats_summary(samples.values, samples.count, &s);
+    double *zeros = xcalloc(samples.count + 1, sizeof *zeros);
+    const struct stats_paired mean =
+        stats_paired(samples.values, zeros, samples.count == cell->count ? samples.count : 0, 1);
+    free(zeros);
     free(samples.values);
     const struct {
         const char *name;
@@ -50,6 +54,7 @@ static void put_measure(struct json *j, const struct comparison *c, const struct
     } fields[] = {
         {"min", s.min}, {"p25", s.p25}, {"median", s.median},  {"p75", s.p75},
         {"p95", s.p95}, {"max", s.max}, {"median_low", s.low}, {"median_high", s.high},
+        {"mean", mean.difference}, {"mean_low", mean.low}, {"mean_high", mean.high},
     };
     json_begin_object(j, measure_word(measure));
     for (uint32_t i = 0; i < ARRAY_SIZE(fields); i++) {
@@ -178,6 +183,11 @@ static void put_cell(struct json *j, const struct comparison *c, const struct co
     json_u64(j, "down_estimated", cell->estimated);
     json_u64(j, "probed", cell->probed);
     json_u64(j, "stranded", cell->stranded);
+    if (ranking_obstacle(c, cell).word != NULL) {
+        put_text(j, "obstacle", ranking_obstacle(c, cell).word);
+    } else if (ranking_caveat(cell) != NULL) {
+        put_text(j, "caveat", ranking_caveat(cell));
+    }
     put_command(j, compare_cell_command(c, cell));
     if (m != NULL) {
         json_begin_object(j, cell->wrong > 0 ? "first_wrong" : "typical");
@@ -259,6 +269,13 @@ static void put_script(struct json *j, const struct comparison *c, uint32_t scri
     json_u64(j, "nodes", s->scenario.nodes);
     json_u64(j, "members", scenario_founders(&s->scenario));
     json_u64(j, "warm_up_us", warm_up_us(c, script));
+    if (scenario_is_point(&s->scenario)) {
+        json_begin_object(j, "series");
+        put_text(j, "axis", s->scenario.point.axis);
+        json_double(j, "value", strtod(s->scenario.point.value, NULL));
+        put_text(j, "latency", measure_word(situation_measure(o, s, MEASURE_MAJORITY_PUT)));
+        json_end_object(j);
+    }
     diagram_script_json(&s->scenario, j);
     if (s->scenario.sites.count > 0) {
         struct table sites;
@@ -270,7 +287,7 @@ static void put_script(struct json *j, const struct comparison *c, uint32_t scri
     for (uint32_t e = 0; e < o->engines_count; e++) {
         bool drawn = o->scripts_count <= DRAWN_SCRIPTS ||
                      (e + 1 == o->engines_count && !compare_is_calm(c, script));
-        put_cell(j, c, compare_cell(c, script, e), drawn);
+        put_cell(j, c, compare_cell(c, script, e), drawn && !scenario_is_point(&s->scenario));
     }
     json_end_array(j);
     if (strcmp(s->name, WHILE_SERVING) == 0) {
@@ -348,7 +365,7 @@ static void csv_trial(const struct comparison *c, const struct compare_cell *cel
             (void) fprintf(out, ",%s", !ended ? "" : m->estimated ? "yes" : "no");
         }
     }
-    (void) fputs("\r\n", out);
+    (void) fprintf(out, ",%s\r\n", cell->script->scenario.point.value);
 }
 
 void compare_csv(const struct comparison *c, FILE *out)
@@ -358,7 +375,7 @@ void compare_csv(const struct comparison *c, FILE *out)
     for (uint32_t i = 0; i < MEASURES; i++) {
         (void) fprintf(out, ",%s%s", measure_word(i), i == MEASURE_SLOW ? ",down_estimated" : "");
     }
-    (void) fputs("\r\n", out);
+    (void) fputs(",series_value\r\n", out);
     for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
         for (uint32_t t = 0; t < o->run.trials; t++) {
             csv_trial(c, &c->cells[i], compare_trial(c, &c->cells[i], t), out);

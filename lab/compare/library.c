@@ -11,7 +11,9 @@
 
 #include "base/mem.h"
 #include "base/text/suggest.h"
+#include "base/text/text.h"
 #include "kv/config/cli_options.h"
+#include "lab/scenario/series/series.h"
 
 enum { PATH_TEXT_MAX = 4096 };
 
@@ -43,7 +45,7 @@ static void program_folder(char folder[PATH_TEXT_MAX])
 
 /* The scripts of the first place that has some, by name; `looked` tells where they were looked for.
  * To be freed by globfree in any case. */
-static void find_library(bool with_suite, glob_t *ret_files, struct buf *looked)
+static void find_library(bool with_subfolders, glob_t *ret_files, struct buf *looked)
 {
     char folder[PATH_TEXT_MAX];
     program_folder(folder);
@@ -60,8 +62,8 @@ static void find_library(bool with_suite, glob_t *ret_files, struct buf *looked)
         ERR_IGNORE(buf_printf(looked, "%s%s", i == 0 ? "" : ", ", place));
         globfree(ret_files);
         (void) glob(pattern, 0, NULL, ret_files); /* none: the next place */
-        if (with_suite && ret_files->gl_pathc > 0) {
-            (void) sprintf(strrchr(pattern, '*'), "suite/*%s", ending);
+        if (with_subfolders && ret_files->gl_pathc > 0) {
+            (void) sprintf(strrchr(pattern, '*'), "*/*%s", ending);
             (void) glob(pattern, GLOB_APPEND, NULL, ret_files); /* It need not have any. */
         }
     }
@@ -90,24 +92,19 @@ static int by_name(const void *left_path, const void *right_path)
     return order;
 }
 
-static int load(const char *path, struct compare_script *ret, struct buf *error)
-{
-    ret->path = xstrdup(path);
-    ret->name = name_of(path);
-    return scenario_load(path, &ret->scenario, error);
-}
-
-static int load_word(const char *word, const glob_t *library, const struct buf *looked,
-                     struct compare_script *ret, struct buf *error)
+/* `point` is "@VALUE" or "". */
+static int find_word(const char *word, const glob_t *library, const struct buf *looked,
+                     const char *point, char **ret_path, struct buf *error)
 {
     const char *names[COMPARE_SCRIPTS_MAX];
     struct stat s;
     int err = ERR_NOT_FOUND;
     uint32_t found = 0;
-    uint32_t count = (uint32_t) library->gl_pathc;
+    uint32_t count = (uint32_t) u64_min(library->gl_pathc, COMPARE_SCRIPTS_MAX);
     bool exists = stat(word, &s) == 0;
     if (exists && !S_ISDIR(s.st_mode)) {
-        return load(word, ret, error);
+        *ret_path = process_text("%s%s", word, point);
+        return OK;
     }
     for (uint32_t i = 0; i < count; i++) {
         names[i] = name_of(library->gl_pathv[i]);
@@ -115,7 +112,8 @@ static int load_word(const char *word, const glob_t *library, const struct buf *
     }
     const char *meant = suggest(word, names, count);
     if (found > 0) {
-        err = load(library->gl_pathv[found - 1], ret, error);
+        *ret_path = process_text("%s%s", library->gl_pathv[found - 1], point);
+        err = OK;
     } else if (exists) {
         ERR_IGNORE(buf_printf(error, "%s is a folder; name the scripts in it", word));
     } else if (meant != NULL) {
@@ -132,6 +130,20 @@ static int load_word(const char *word, const glob_t *library, const struct buf *
     return err;
 }
 
+int library_find(const char *word, char **ret_path, struct buf *error)
+{
+    glob_t library;
+    struct buf looked;
+    char *file = series_file(word);
+    buf_init(&looked, 8 * PATH_TEXT_MAX);
+    find_library(true, &library, &looked);
+    int err = find_word(file, &library, &looked, word + strlen(file), ret_path, error);
+    globfree(&library);
+    buf_release(&looked);
+    free(file);
+    return err;
+}
+
 static bool is_twice(const struct compare_script *scripts, uint32_t count)
 {
     for (uint32_t i = 0; i + 1 < count; i++) {
@@ -142,6 +154,33 @@ static bool is_twice(const struct compare_script *scripts, uint32_t count)
     return false;
 }
 
+/* Adds a script, or each point of a series. */
+static int load(const char *path, struct compare_script *scripts, uint32_t *count,
+                struct buf *error)
+{
+    struct series series;
+    char *file = series_file(path);
+    char *name = name_of(file);
+    int err = series_load(path, &series, error);
+    if (err == OK && *count + series.count > COMPARE_SCRIPTS_MAX) {
+        err = TEXT_FAIL(error, ERR_LIMIT, "too many scripts at once");
+    }
+    for (uint32_t i = 0; i < series.count && err == OK; i++) {
+        struct compare_script *script = &scripts[(*count)++];
+        const char *at = scenario_is_point(&series.points[i]) ? "@" : "";
+        scenario_copy(&script->scenario, &series.points[i]);
+        script->path = process_text("%s%s%s", file, at, script->scenario.point.value);
+        script->name = process_text("%s%s%s", name, at, script->scenario.point.value);
+        if (is_twice(scripts, *count)) {
+            err = TEXT_FAIL(error, ERR_INVALID, "%s is given twice", script->name);
+        }
+    }
+    series_release(&series);
+    free(name);
+    free(file);
+    return err;
+}
+
 int library_load(char *const *words, uint32_t count, struct compare_script **ret_scripts,
                  uint32_t *ret_count, struct buf *error)
 {
@@ -149,29 +188,27 @@ int library_load(char *const *words, uint32_t count, struct compare_script **ret
     struct buf looked;
     int err = OK;
     buf_init(&looked, 8 * PATH_TEXT_MAX);
-    find_library(count > 0, &library, &looked);
+    find_library(false, &library, &looked);
     if (library.gl_pathc > 0) {
         qsort((void *) library.gl_pathv, library.gl_pathc, sizeof *library.gl_pathv, by_name);
     }
     uint32_t wanted = count == 0 ? (uint32_t) library.gl_pathc : count;
-    *ret_scripts = xcalloc((size_t) wanted + 1, sizeof **ret_scripts);
+    *ret_scripts = xcalloc(COMPARE_SCRIPTS_MAX, sizeof **ret_scripts);
     *ret_count = 0;
     if (wanted == 0) {
         err = ERR_NOT_FOUND;
         ERR_IGNORE(buf_printf(error, "there are no scripts in %.*s; name a file", (int) looked.size,
                               (const char *) looked.data));
-    } else if (wanted > COMPARE_SCRIPTS_MAX || library.gl_pathc > COMPARE_SCRIPTS_MAX) {
-        err = ERR_LIMIT;
-        ERR_IGNORE(buf_printf(error, "too many scripts at once"));
     }
     for (uint32_t i = 0; err == OK && i < wanted; i++) {
-        struct compare_script *script = &(*ret_scripts)[(*ret_count)++];
-        err = count == 0 ? load(library.gl_pathv[i], script, error)
-                         : load_word(words[i], &library, &looked, script, error);
-        if (err == OK && is_twice(*ret_scripts, *ret_count)) {
-            ERR_IGNORE(buf_printf(error, "%s is given twice", script->name));
-            err = ERR_INVALID;
+        char *path = NULL;
+        if (count > 0) {
+            err = library_find(words[i], &path, error);
         }
+        if (err == OK) {
+            err = load(count > 0 ? path : library.gl_pathv[i], *ret_scripts, ret_count, error);
+        }
+        free(path);
     }
     globfree(&library);
     buf_release(&looked);
@@ -181,9 +218,7 @@ int library_load(char *const *words, uint32_t count, struct compare_script **ret
 void library_release(struct compare_script *scripts, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        if (scripts[i].path != NULL) { /* else it was never loaded */
-            scenario_release(&scripts[i].scenario);
-        }
+        scenario_release(&scripts[i].scenario);
         free(scripts[i].path);
         free(scripts[i].name);
     }

@@ -15,8 +15,7 @@
 struct scenario probed_scenario(const struct scenario *s)
 {
     struct scenario probed = *s;
-    bool has_faults = s->steps_count > 0 || s->loss_permyriad > 0 || s->duplicate_permyriad > 0;
-    if (s->probes == SWITCH_UNSAID && has_faults && !s->expect_red) {
+    if (s->probes == SWITCH_UNSAID && scenario_has_faults(s) && !s->expect_red) {
         probed.probes = SWITCH_ON;
     }
     return probed;

@@ -96,6 +96,17 @@ struct ranking_obstacle ranking_obstacle(const struct comparison *c,
     return (struct ranking_obstacle) {NULL, NULL};
 }
 
+const char *ranking_caveat(const struct compare_cell *cell)
+{
+    if (!scenario_is_point(&cell->script->scenario)) {
+        return NULL;
+    }
+    if (cell->missed > 0) {
+        return "red";
+    }
+    return cell->overloaded > 0 || compare_lacks_clients(cell) ? "overloaded" : NULL;
+}
+
 static struct stats_paired pair_up(const struct match *m, const struct situation *s)
 {
     uint32_t trials = m->c->options->run.trials;

@@ -34,6 +34,9 @@ struct ranking_obstacle {
 struct ranking_obstacle ranking_obstacle(const struct comparison *c,
                                          const struct compare_cell *cell);
 
+/* Returns why the numbers of a point of a series are not ordinary ones, in a word, or NULL. */
+const char *ranking_caveat(const struct compare_cell *cell);
+
 /* What tables call an engine, such as "Basic Paxos". */
 const char *ranking_title(const struct engine_ops *engine);
 

@@ -28,13 +28,10 @@ static const struct row {
     {"standard-follower-cut-off", "Follower cut off", MEASURES, SITUATION_PLAIN,
      "a cut-off follower"},
     {"standard-no-majority", "No majority, 2 s", MEASURES, SITUATION_PLAIN, "a lost majority"},
-    {"standard-slow-node", "Slow leader", MEASURES, SITUATION_PLAIN,
-     "a slow leader"},
+    {"standard-slow-node", "Slow leader", MEASURES, SITUATION_PLAIN, "a slow leader"},
     {"standard-packet-loss", "5 % packet loss", MEASURES, SITUATION_PLAIN, "packet loss"},
-    {"standard-two-of-five-killed", "2 of 5 killed", MEASURES, SITUATION_PLAIN,
-     "2 of 5 killed"},
-    {"standard-two-of-five-cut-off", "2 of 5 cut off", MEASURES, SITUATION_PLAIN,
-     "2 of 5 cut off"},
+    {"standard-two-of-five-killed", "2 of 5 killed", MEASURES, SITUATION_PLAIN, "2 of 5 killed"},
+    {"standard-two-of-five-cut-off", "2 of 5 cut off", MEASURES, SITUATION_PLAIN, "2 of 5 cut off"},
     {"five-regions-fixed-leader", "5 regions", MEASURES, SITUATION_PLAIN, "5 regions"},
     {"busy-writers-long", "64 busy writers", MEASURE_THROUGHPUT, SITUATION_BUSY, "64 busy writers"},
     {"standard-short-timeout", "Cut off, 150 ms timeout", MEASURE_PAUSE, SITUATION_OTHER, NULL},
@@ -104,6 +101,46 @@ bool situation_is_standard(const struct compare_options *o)
     return !o->named && situation_find(o, ROWS[0].script) < o->scripts_count;
 }
 
+static bool in_one_series(const struct compare_script *a, const struct compare_script *b)
+{
+    size_t size = strlen(a->path) - strlen(a->scenario.point.value);
+    return scenario_is_point(&a->scenario) && scenario_is_point(&b->scenario) &&
+           strncmp(a->path, b->path, size) == 0;
+}
+
+bool situation_has_series(const struct compare_options *o)
+{
+    bool any = false;
+    for (uint32_t s = 0; s < o->scripts_count; s++) {
+        any = any || scenario_is_point(&o->scripts[s].scenario);
+    }
+    return any;
+}
+
+bool situation_is_series(const struct compare_options *o)
+{
+    bool all = true;
+    for (uint32_t s = 0; s < o->scripts_count; s++) {
+        all = all && in_one_series(&o->scripts[0], &o->scripts[s]);
+    }
+    return all;
+}
+
+uint32_t situation_measure(const struct compare_options *o, const struct compare_script *script,
+                           uint32_t measure)
+{
+    if (measure != MEASURE_MAJORITY_PUT && measure != MEASURE_MAJORITY_PUT_P99) {
+        return measure;
+    }
+    for (const struct compare_script *s = o->scripts; s < o->scripts + o->scripts_count; s++) {
+        if ((s == script || in_one_series(s, script)) && s->scenario.mix[SCENARIO_OP_PUT] == 0) {
+            return measure == MEASURE_MAJORITY_PUT ? MEASURE_MAJORITY_CALL
+                                                   : MEASURE_MAJORITY_CALL_P99;
+        }
+    }
+    return measure;
+}
+
 uint32_t situation_scripts(const struct compare_options *o,
                            const char *ret_names[COMPARE_SCRIPTS_MAX])
 {
@@ -136,10 +173,11 @@ const char *situation_mark(const struct fault_span *span)
 }
 
 /* Writes a situation once for each measure of the advice, and returns how many those are. */
-static uint32_t list_advised(struct situation s, struct situation *ret_list)
+static uint32_t list_advised(const struct compare_options *o, struct situation s,
+                             struct situation *ret_list)
 {
     for (uint32_t i = 0; i < SITUATION_MEASURES; i++) {
-        s.measure = ADVISED[i];
+        s.measure = situation_measure(o, &o->scripts[s.script], ADVISED[i]);
         ret_list[i] = s;
     }
     return SITUATION_MEASURES;
@@ -158,9 +196,11 @@ static uint32_t list_own(const struct compare_options *o, struct situation *ret_
                                 SITUATION_OWN, NULL};
     }
     for (uint32_t s = 0; s < o->scripts_count; s++) {
-        const char *name = o->scripts[s].name;
-        count += list_advised((struct situation) {name, s, MEASURES, SITUATION_OWN, name},
-                              ret_list + count);
+        bool series = situation_is_series(o);
+        const char *name = series ? o->scripts[s].scenario.point.label : o->scripts[s].name;
+        enum situation_kind kind = series ? SITUATION_POINT : SITUATION_OWN;
+        count +=
+            list_advised(o, (struct situation) {name, s, MEASURES, kind, name}, ret_list + count);
     }
     return count;
 }
@@ -178,7 +218,7 @@ uint32_t situation_list(const struct compare_options *o, struct situation ret_li
             continue;
         }
         if (row->measure == MEASURES) {
-            count += list_advised(s, ret_list + count);
+            count += list_advised(o, s, ret_list + count);
         } else {
             ret_list[count++] = s;
         }

@@ -31,6 +31,7 @@ enum situation_kind {
     SITUATION_BUSY,  /* Throughput means something only on real processes. */
     SITUATION_OTHER, /* This is left out by --situations. */
     SITUATION_OWN,   /* The user has chosen the script. */
+    SITUATION_POINT, /* The comparison is of one series, and this is a point of it. */
 };
 
 struct situation {
@@ -48,6 +49,15 @@ uint32_t situation_pictured(const struct compare_options *o);
 
 /* Returns whether the standard situations are run, and not the user's own scripts. */
 bool situation_is_standard(const struct compare_options *o);
+
+/* These return whether some script is a point of a series, and whether all are points of one. */
+bool situation_has_series(const struct compare_options *o);
+bool situation_is_series(const struct compare_options *o);
+
+/* Returns the measure that a script shows in place of `measure`. If it has no puts, or a point of
+ * its series has none, the latency of all calls replaces that of the puts. */
+uint32_t situation_measure(const struct compare_options *o, const struct compare_script *script,
+                           uint32_t measure);
 
 /* Writes the names of the scripts of the standard situations, each once, and returns how many. */
 uint32_t situation_scripts(const struct compare_options *o,

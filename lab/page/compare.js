@@ -6,6 +6,7 @@
 
 const FAULTS = ["crashes", "network", "disks", "clocks"];
 const PICTURED = 12; /* scripts in the picture, shared between the faults */
+const OPENING_HEIGHT = 220; /* of the chart that shares the first screen with the short table */
 const WORST = ["lost", "duplicated"]; /* what must never happen is told by its worst trial */
 
 /* An engine has one colour in every comparison, and in bench_report.py. */
@@ -84,19 +85,27 @@ function answerParts(data) {
     const advice = answer.advice?.split(/(?<=\.) /) ?? verdicts.map(match => match.about);
     const items = standard ? [answer.throughput, ...advice, answer.passed].filter(Boolean)
                            : [answer.safety, ...advice];
-    return [(!standard || !verdict[0].endsWith("cells as expected")) && badge, answer.summary,
+    const plots = seriesParts(data);
+    const [first] = data.scripts;
+    const course = plots.length === 0 && scriptCharts(data, first)[0];
+    const picture = answer.picture ? pictureOf(answer.picture)
+        : course && {...course, title: `Throughput in "${first.name}"`};
+    return [(!standard || verdict[1] !== "good") && badge, ...plots, answer.summary,
+            picture && {...picture, height: OPENING_HEIGHT},
             {kind: "list", items}, answer.costs && {...answer.costs, title: "What one put costs"},
             answer.tails, answer.extensions && {kind: "text", text: answer.extensions},
-            answer.picture && pictureOf(answer.picture), loadsChart(answer.loads, "", simulated),
+            loadsChart(answer.loads, "", simulated),
             loadsChart(answer.narrow_loads, " on links of 10 Mbit/s", simulated),
             ...standard ? [{kind: "fold", title: "Notes", parts: notes}] : notes];
 }
 
-/* The JSON of releases up to 1.0.0 has no tables of winners, only sentences. */
+/* The JSON of releases up to 1.0.0 has no tables of winners, only sentences. A table without
+   any interval would only repeat in each row why there is no verdict. */
 function winners(data) {
     const matches = data.verdicts?.map(match => ({...match, about: undefined})) ?? data.matches;
+    const judged = (matches ?? []).filter(match => match.rows.some(row => row.at(-1).text));
     return {name: "differences", title: "Which engine wins",
-            parts: [...matches ?? [], {kind: "text", text: data.method ?? data.differences}]};
+            parts: [...judged, {kind: "text", text: data.method ?? data.differences}]};
 }
 
 /* ---- Down-time ---- */
@@ -148,12 +157,16 @@ function downTimeChart(data) {
 
 function verdictOfAll(data) {
     const cells = data.scripts.flatMap(script => script.engines);
-    const run = cells.filter(cell => cell.trials + cell.died > 0).length;
-    const wrong = cells.filter(cell => !cell.as_expected).length;
-    const skipped = run < cells.length ? `; ${cells.length - run} skipped` : "";
-    return wrong > 0 ? [`${wrong} of ${counted(run, "cell")} not as expected${skipped}`, "bad"]
-        : run === 0 ? ["nothing was run", "warn"]
-        : [`${run} of ${counted(cells.length, "cell")} as expected${skipped}`, "good"];
+    const sum = count => cells.reduce((total, cell) => total + count(cell), 0);
+    const run = sum(cell => cell.trials + cell.died);
+    const all = run + sum(cell => cell.skipped);
+    const skipped = run < all ? `; ${all - run} skipped` : "";
+    if (!cells.every(cell => cell.as_expected)) {
+        const wrong = sum(cell => cell.wrong) || "some"; /* Older JSON lacks the number. */
+        return [`${wrong} of ${counted(run, "run")} not as expected${skipped}`, "bad"];
+    }
+    return run === 0 ? ["nothing was run", "warn"]
+        : [`${run} of ${counted(all, "run")} as expected${skipped}`, skipped ? "warn" : "good"];
 }
 
 function downTimeSection(data) {
@@ -292,14 +305,15 @@ function runFold(data, cell) {
         parts: [{kind: "command", text: run.replay}, {kind: "text", text: run.text},
                 run.diagram
                 ? {kind: "run", title: `Messages on ${titleOf(cell.engine)}`, ...run.diagram}
-                : data.back_end === "simulator" && !data.classic && {
+                : data.back_end === "simulator" && {
                     kind: "text", text: "For a space-time diagram, replace run with show in this " +
                                         "command and add --html FILE."}]
     };
 }
 
 function scriptParts(data, script) {
-    return [{kind: "text", text: `${counted(script.nodes, "node")}. ${script.about}`},
+    const nodes = counted(script.members ?? script.nodes, "node");
+    return [{kind: "text", text: `${nodes}. ${script.about}`},
             {kind: "badges",
              items: script.engines.map(c => [`${titleOf(c.engine)}: ${c.verdict}`, c.tone])},
             measuresTable(data, script), withTitles(script.sites), ...scriptCharts(data, script),
@@ -321,15 +335,18 @@ function scriptsSection(data) {
 }
 
 function compareReport(data) {
+    const series = data.scripts.every(script => script.series);
     return {
-        lead: `${counted(data.scripts.length, "script")}, ${counted(data.trials, "trial")} each, ` +
+        lead: `${counted(data.scripts.length, series ? "point" : "script")}, ` +
+              `${counted(data.trials, "trial")} each, ` +
               (data.back_end === "processes" ? "on real processes" : "in the simulator") +
               ". Every engine gets the same script, " +
               (data.etcd_version ? "seeds, clients and timeouts." : "seeds, clients, log and disks.") +
               (data.interrupted ? " Interrupted: not all trials were run." : ""),
         parts: answerParts(data),
         contents: false,
-        sections: [winners(data), ...data.scripts.length > 1 ? [downTimeSection(data)] : [],
+        sections: [winners(data),
+                   ...data.scripts.length > 1 && !series ? [downTimeSection(data)] : [],
                    ...data.scripts.filter(s => s.while_serving).map(whileServing),
                    scriptsSection(data)]
     };

@@ -10,6 +10,7 @@
  * Times are microseconds; x of a bar is the number of its group, and bars lie on their side. A y of
  * null is missing, and one of "Infinity" never came: both break a line, and the bar of the latter
  * goes to the end. Each colour has a sign of its own, so that a chart can be read without colour.
+ * A series with "crosses" has neither a line nor a band. An axis may list its "ticks".
  * A logarithmic axis draws a 0 only if it has "zero_at"; the CSV and the tooltip still say 0.
  * Chart.js has no marks, whiskers or values on bars: we add them.
  */
@@ -96,7 +97,8 @@ function scaleOf(axis, values, count, tight) {
         Object.assign(scale, {type: "logarithmic", min, max});
     }
     scale.afterBuildTicks = s => {
-        s.ticks = (ticks ?? s.ticks).filter(({value}) => value >= s.min && value <= s.max);
+        s.ticks = (axis.ticks?.map(value => ({value})) ?? ticks ?? s.ticks)
+            .filter(({value}) => value >= s.min && value <= s.max);
     };
     return scale;
 }
@@ -106,12 +108,12 @@ function datasetOf(series, i, all) {
     const before = all.slice(0, i)
         .filter(s => s.colour === series.colour && !!s.dashed === !!series.dashed);
     const variant = (2 * before.length + !!series.dashed) % DASHES.length;
-    const [pointStyle, rotation] = SIGNS[series.colour];
+    const [pointStyle, rotation] = series.crosses ? ["crossRot"] : SIGNS[series.colour];
     const colour = "c" + series.colour;
     const empty = pointsOf(series).every(p => isNaN(p.y));
     return {label: series.name + (empty ? " (no data)" : ""), borderColor: colour, pointStyle,
             rotation, dashes: DASHES[variant], inside: variant ? "bg" : colour, empty,
-            radius: pointStyle === "circle" ? 3 : 4};
+            radius: {circle: 3, crossRot: 6}[pointStyle] ?? 4, showLine: !series.crosses};
 }
 
 function write(ctx, text, x, y, {align = "left", font = SMALL, colour = "ink"} = {}) {
@@ -203,7 +205,7 @@ function lineDatasets(data, series, i, width) {
              stepped: data.kind === "steps" && "before", pointBorderWidth: 1.4, clip: 5,
              pointRadius: points.map((_, k) =>
                  (k + 3 * i) % every === 0 || alone(k) ? set.radius : 0)},
-            ...points.some(p => p.low <= p.high)
+            ...!series.crosses && points.some(p => p.low <= p.high)
                 ? [{...band, data: of("low")}, {...band, data: of("high"), fill: "-1"}] : []];
 }
 
@@ -212,7 +214,7 @@ function lines(data, width) {
     const all = key => datasets.flatMap(set => set.data.filter(p => !isNaN(p.y)).map(p => p[key]));
     const marked = (data.marks ?? []).flatMap(([from, to]) => [from, to]);
     const form = {
-        type: "line", datasets, height: LINES_HEIGHT, marks: [], rows: 0,
+        type: "line", datasets, height: data.height ?? LINES_HEIGHT, marks: [], rows: 0,
         scales: {
             x: {...scaleOf(data.x, [...all("x"), ...marked], Math.max(width / 70, 6) | 0, true),
                 title: {display: true, text: data.x.title, color: "ink"}},

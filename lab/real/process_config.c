@@ -8,6 +8,7 @@
 #include "kv/config/config.h"
 #include "lab/real/etcd/etcd.h"
 #include "lab/real/process_internal.h"
+#include "lab/scenario/scenario_hint.h"
 
 /* A healed link is to be used again at once; half of the wait is random. */
 #define RECONNECT_MIN_MS 20
@@ -18,48 +19,6 @@
 #define NETNS_CONNECT_MS 500
 
 enum { CONFIG_TEXT_MAX = 1 << 16 };
-
-/* The key that stands for an option. NULL: none. */
-static const char *const KEYS[SCENARIO_OPTIONS] = {
-    [OPTION_ELECTION] = "election_ms",
-    [OPTION_HEARTBEAT] = "heartbeat_ms",
-    [OPTION_RESEND] = "resend_ms",
-    [OPTION_BACKOFF_MIN] = "backoff_min_ms",
-    [OPTION_BACKOFF_MAX] = "backoff_max_ms",
-    [OPTION_DISK_STUCK] = "disk_stuck_ms",
-    [OPTION_RETRY] = "retry_ms",
-    [OPTION_READ_RETRY] = "read_retry_ms",
-    [OPTION_GOSSIP] = "gossip_ms",
-    [OPTION_FLUSH] = "flush_ms",
-    [OPTION_TRIM_KEEP] = "log_keep_entries",
-    [OPTION_TRIM_KEEP_BYTES] = "log_keep_bytes",
-    [OPTION_LOG_MEMORY] = "log_memory_bytes",
-    [OPTION_SNAPSHOT_RATE] = "snapshot_bytes_per_second",
-    [OPTION_LOG_SLOTS] = "log_slots_max",
-    [OPTION_BATCH_COMMANDS] = "batch_commands_max",
-    [OPTION_BATCH_BYTES] = "batch_bytes_max",
-    [OPTION_INFLIGHT] = "inflight_max",
-    [OPTION_MESSAGE_BYTES] = "message_bytes_max",
-    [OPTION_CACHE_BYTES] = "values_cache_bytes",
-    [OPTION_CALLS] = "calls_max",
-    [OPTION_CALL_BYTES] = "call_bytes_max",
-    [OPTION_APPLY_LAG] = "apply_lag_max",
-    [OPTION_UNWRITTEN] = "state_unwritten_bytes_max",
-    [OPTION_SESSIONS] = "sessions_max",
-    [OPTION_PEER_QUEUE] = "peer_queue_bytes_max",
-    [OPTION_QUOTA] = "quota_bytes",
-    [OPTION_HISTORY_KEEP] = "history_keep_ms",
-    [OPTION_WATCH_BUFFER] = "watch_buffer_bytes",
-    [OPTION_WATCH_PROGRESS] = "watch_progress_ms",
-    [OPTION_ELECTION_SPREAD] = "election_spread_ms",
-    [OPTION_CANDIDATE] = "candidate_ms",
-    [OPTION_CANDIDATE_SPREAD] = "candidate_spread_ms",
-    [OPTION_CANDIDATE_BACKOFF] = "candidate_backoff",
-    [OPTION_REPLACE_SLOW_LEADER] = "replace_slow_leader",
-    [OPTION_PRE_VOTE] = "pre_vote",
-    [OPTION_CHECK_QUORUM] = "check_quorum",
-    [OPTION_QUORUM_CONNECTED] = "quorum_connected",
-};
 
 static const char *option_word(enum scenario_option option)
 {
@@ -75,11 +34,11 @@ static const char *option_word(enum scenario_option option)
 static const struct config_key *option_key(enum scenario_option option)
 {
     ASSERT((uint32_t) option < SCENARIO_OPTIONS);
-    if (KEYS[option] == NULL) {
+    if (scenario_option_setting(option) == NULL) {
         return NULL;
     }
     for (uint32_t i = 0; config_key_at(i) != NULL; i++) {
-        if (strcmp(config_key_at(i)->key, KEYS[option]) == 0) {
+        if (strcmp(config_key_at(i)->key, scenario_option_setting(option)) == 0) {
             return config_key_at(i);
         }
     }

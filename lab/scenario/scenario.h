@@ -380,6 +380,19 @@ struct scenario_sites {
     uint8_t of_node[SCENARIO_NODES_MAX + 1]; /* by node: the index of its site, plus 1 */
 };
 
+enum { SCENARIO_VALUE_MAX = 24 };
+
+/* Where a scenario stands in its series (series/series.h). It is all zero without a series. */
+struct scenario_point {
+    uint32_t index, count;
+    uint32_t line;                      /* The first list is in this line. */
+    uint32_t nodes_line;                /* A list of nodes is in this line, or none if it is 0. */
+    bool has_faults;                    /* Some point of the series has faults. */
+    char value[SCENARIO_VALUE_MAX];     /* for example "300" */
+    char label[2 * SCENARIO_VALUE_MAX]; /* for example "300 ms" */
+    char axis[128];                     /* for example "election timeout, ms" */
+};
+
 struct scenario {
     char about[SCENARIO_ABOUT_MAX];  /* the comment above the first line, as one line; may be cut */
     const struct engine_ops *engine; /* of configuration 0; NULL: any */
@@ -449,7 +462,13 @@ struct scenario {
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
     bool classic; /* A missed `expect` line does not fail the run; see classic.h. */
     char unchecked[SCENARIO_UNCHECKED_MAX]; /* the `expect` lines that etcd or `classic` skips */
+    struct scenario_point point;
 };
+
+static inline bool scenario_is_point(const struct scenario *s)
+{
+    return s->point.count > 0;
+}
 
 /* Production's defaults, three nodes, some clients, no faults, and the oldest version. */
 void scenario_init(struct scenario *s, const struct engine_ops *engine, uint64_t seed);
@@ -507,6 +526,9 @@ uint64_t scenario_ample_sessions(const struct scenario *s);
 /* Nodes 1 to this one found the cluster, each under its number as its id. */
 uint32_t scenario_founders(const struct scenario *s);
 
+/* Returns whether the script, or another point of its series, has steps or a faulty network. */
+bool scenario_has_faults(const struct scenario *s);
+
 /* Does anybody watch, hold leases, or act as a user? */
 bool scenario_coordinates(const struct scenario *s);
 
@@ -540,8 +562,12 @@ void scenario_print_expectation(const struct scenario *s, const char *word, stru
 void scenario_list_expectation(const struct scenario *s, const char *word,
                                char list[SCENARIO_UNCHECKED_MAX]);
 
+/* Adds a file's bytes to `text`. Errors: ERR_NOT_FOUND, ERR_IO, ERR_TOO_LARGE, with the cause. */
+MUST_USE int scenario_read_file(const char *path, struct buf *text, struct buf *error);
+
 /* Reads a file, parses and checks it; the error line names the file. ret_scenario is initialised,
- * also on failure. Errors: ERR_NOT_FOUND, ERR_IO, ERR_TOO_LARGE, ERR_INVALID. */
+ * also on failure. A series needs one of its points, as FILE@VALUE.
+ * Errors: ERR_NOT_FOUND, ERR_IO, ERR_TOO_LARGE, ERR_INVALID. */
 MUST_USE int scenario_load(const char *path, struct scenario *ret_scenario, struct buf *error);
 
 #endif

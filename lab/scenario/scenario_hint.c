@@ -3,7 +3,11 @@
  */
 #include "lab/scenario/scenario_hint.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "base/mem.h"
+#include "base/text/suggest.h"
 #include "lab/scenario/scenario_field.h"
 
 enum { HINT_WORDS_MAX = 6 };
@@ -49,6 +53,48 @@ static const struct {
     {HINT_REST, {"prioritize"}, "name the priority, as in `prioritize 2 as 3`"},
 };
 
+/* The key that stands for an option. NULL: none. */
+static const char *const KEYS[SCENARIO_OPTIONS] = {
+    [OPTION_ELECTION] = "election_ms",
+    [OPTION_HEARTBEAT] = "heartbeat_ms",
+    [OPTION_RESEND] = "resend_ms",
+    [OPTION_BACKOFF_MIN] = "backoff_min_ms",
+    [OPTION_BACKOFF_MAX] = "backoff_max_ms",
+    [OPTION_DISK_STUCK] = "disk_stuck_ms",
+    [OPTION_RETRY] = "retry_ms",
+    [OPTION_READ_RETRY] = "read_retry_ms",
+    [OPTION_GOSSIP] = "gossip_ms",
+    [OPTION_FLUSH] = "flush_ms",
+    [OPTION_TRIM_KEEP] = "log_keep_entries",
+    [OPTION_TRIM_KEEP_BYTES] = "log_keep_bytes",
+    [OPTION_LOG_MEMORY] = "log_memory_bytes",
+    [OPTION_SNAPSHOT_RATE] = "snapshot_bytes_per_second",
+    [OPTION_LOG_SLOTS] = "log_slots_max",
+    [OPTION_BATCH_COMMANDS] = "batch_commands_max",
+    [OPTION_BATCH_BYTES] = "batch_bytes_max",
+    [OPTION_INFLIGHT] = "inflight_max",
+    [OPTION_MESSAGE_BYTES] = "message_bytes_max",
+    [OPTION_CACHE_BYTES] = "values_cache_bytes",
+    [OPTION_CALLS] = "calls_max",
+    [OPTION_CALL_BYTES] = "call_bytes_max",
+    [OPTION_APPLY_LAG] = "apply_lag_max",
+    [OPTION_UNWRITTEN] = "state_unwritten_bytes_max",
+    [OPTION_SESSIONS] = "sessions_max",
+    [OPTION_PEER_QUEUE] = "peer_queue_bytes_max",
+    [OPTION_QUOTA] = "quota_bytes",
+    [OPTION_HISTORY_KEEP] = "history_keep_ms",
+    [OPTION_WATCH_BUFFER] = "watch_buffer_bytes",
+    [OPTION_WATCH_PROGRESS] = "watch_progress_ms",
+    [OPTION_ELECTION_SPREAD] = "election_spread_ms",
+    [OPTION_CANDIDATE] = "candidate_ms",
+    [OPTION_CANDIDATE_SPREAD] = "candidate_spread_ms",
+    [OPTION_CANDIDATE_BACKOFF] = "candidate_backoff",
+    [OPTION_REPLACE_SLOW_LEADER] = "replace_slow_leader",
+    [OPTION_PRE_VOTE] = "pre_vote",
+    [OPTION_CHECK_QUORUM] = "check_quorum",
+    [OPTION_QUORUM_CONNECTED] = "quorum_connected",
+};
+
 const char *scenario_hint(enum hint_place place, struct bytes word)
 {
     for (size_t i = 0; i < ARRAY_SIZE(HINTS); i++) {
@@ -59,4 +105,28 @@ const char *scenario_hint(enum hint_place place, struct bytes word)
         }
     }
     return NULL;
+}
+
+const char *scenario_option_setting(enum scenario_option option)
+{
+    return KEYS[option];
+}
+
+const char *scenario_option_meant(struct bytes word)
+{
+    static const char *const words[] = {
+#define X(name, text, ...) text,
+        SCENARIO_OPTION_MAP(X)
+#undef X
+    };
+    char text[FIELD_TEXT_MAX];
+    (void) snprintf(text, sizeof text, "%.*s", (int) word.size, (const char *) word.data);
+    const char *dot = strrchr(text, '.');
+    const char *key = dot != NULL ? dot + 1 : text;
+    for (uint32_t i = 0; i < SCENARIO_OPTIONS; i++) {
+        if (KEYS[i] != NULL && strcmp(KEYS[i], key) == 0) {
+            return words[i];
+        }
+    }
+    return suggest(key, words, SCENARIO_OPTIONS);
 }

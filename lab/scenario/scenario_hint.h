@@ -4,7 +4,7 @@
 #ifndef SYNOD_LAB_SCENARIO_SCENARIO_HINT_H
 #define SYNOD_LAB_SCENARIO_SCENARIO_HINT_H
 
-#include "base/buf.h"
+#include "lab/scenario/scenario.h"
 
 /* Where the word stands. */
 enum hint_place {
@@ -17,5 +17,11 @@ enum hint_place {
 
 /* Returns static advice for an error message, or NULL if there is none for this word. */
 const char *scenario_hint(enum hint_place place, struct bytes word);
+
+/* Returns the key of a node's configuration that an option stands for, or NULL. */
+const char *scenario_option_setting(enum scenario_option option);
+
+/* Returns the option that a misspelled word or the name of a setting probably means, or NULL. */
+const char *scenario_option_meant(struct bytes word);
 
 #endif

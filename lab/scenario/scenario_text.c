@@ -264,6 +264,16 @@ static int parse_fields(struct parser *p, struct bytes word)
     return reader_bad(&p->r, word, "unknown line; one of %s", list);
 }
 
+static int refuse_option(struct reader *r)
+{
+    struct bytes word = r->words[r->at];
+    const char *meant = scenario_option_meant(word);
+    if (meant != NULL) {
+        return reader_bad(r, word, "unknown option; did you mean `%s`?", meant);
+    }
+    return reader_bad(r, word, "unknown option; docs/reference/fault-language.md lists them all");
+}
+
 static int parse_line(struct parser *p, struct bytes line)
 {
     struct reader *r = &p->r;
@@ -286,7 +296,9 @@ static int parse_line(struct parser *p, struct bytes line)
         p->lines_seen |= 1u << i;
         err = LINES[i].parse(p);
     }
-    if (err == OK && reader_more(r)) {
+    if (err == OK && reader_more(r) && word_is(word, "option")) {
+        err = refuse_option(r);
+    } else if (err == OK && reader_more(r)) {
         err = reader_bad(r, r->words[r->at], "not expected here; %s%s",
                          r->expected[0] == '\0' ? "the line is complete without it" : "one of ",
                          r->expected);

@@ -55,6 +55,9 @@ TABLES = """return [...document.querySelectorAll('figure.table')].map(figure =>
     [...figure.querySelectorAll('tbody tr')]
         .map(row => [...row.cells].map(cell => cell.textContent.replaceAll('\\u00a0', ' '))));"""
 
+# Where the first chart ends, in heights of the screen.
+CHART_END = "return document.querySelector('.chart svg').getBoundingClientRect().bottom / innerHeight;"
+
 
 def load(name):
     return json.loads(Path(path(name + ".json")).read_text(encoding="utf-8"))
@@ -108,13 +111,15 @@ def test_compare_opens_with_which_engine_wins():
     crashes = sorted(["crash", "pause"], key=lambda name: -longest[name])
     for page in views(path("compare.html")):
         assert page.js("return [...document.querySelectorAll('main li, figure')].map(e => e.className);") \
-            == ["table", "", "", "", "table", "table", "table", "chart", "table"]
+            == ["table", "chart", "", "", "", "table", "chart", "table"]
         assert page.text("figcaption span") == data["answer"]["summary"]["title"]
-        tables = [data["answer"]["summary"], data["answer"]["tails"], *data["verdicts"]]
-        assert page.js(TABLES)[:4] == [[[cell["text"] for cell in row] for row in t["rows"]] for t in tables]
+        tables = [data["answer"]["summary"], data["answer"]["tails"]]
+        assert "too few trials" not in page.text() and "at least 6 trials" in page.text("#differences")
+        assert page.phone or page.js(CHART_END) <= 1
+        assert page.js(TABLES)[:2] == [[[cell["text"] for cell in row] for row in t["rows"]] for t in tables]
         assert "no read showed a lost write" in page.text("main li")
-        assert page.text(".badge") == "12 of 12 cells as expected"
-        chart, = check(page, data)
+        assert page.text(".badge") == "24 of 24 runs as expected"
+        _, chart = check(page, data)
         assert chart["groups"] == [*crashes, "cut", "jump"], chart
         assert chart["headings"] == [[0, "Crashes"], [2, "Network"], [3, "Clocks"]], chart
         rows = list(csv.reader(saved(page, "down-time-median-downtime-by-fault.csv").splitlines()))
@@ -147,7 +152,28 @@ def test_the_standard_comparison_opens_with_its_table():
         assert page.js("return document.querySelector('main li, figure, .badge').className;") == "table"
         tables = [data["answer"][name] for name in ("summary", "costs", "tails")]
         assert page.js(TABLES)[:3] == [[[cell["text"] for cell in row] for row in t["rows"]] for t in tables]
+        assert page.phone or page.js(CHART_END) <= 1
         assert check(page, data)[0]["marks"] == [[2e6, 5e6, "Leader is cut off"]]
+
+
+def test_a_series_opens_with_plots_of_the_numbers_in_its_table():
+    lines = "length 3s warm-up 2s\nclients 1\nmix put 1\nnetwork delay {1,40,2,5,10}ms\n"
+    file = write("far.fault", lines + "expect writes {1,999,1,1,1}\nrequire writes {1,1,1,1,999}\n")
+    expect(sim("compare", file, "-e", "paxos,raft", "--trials", 6, "-o", path("far")), RED)
+    data = load("far")
+    table = {float(row[0]["text"]): row[4].get("value") for row in data["answer"]["summary"]["rows"]}
+    for page in views(path("far.html")):
+        assert page.js(CHART_END) <= 1 and "wins by" in page.text("#differences")
+        chart = check(page, data)[0]
+        assert (chart["x"]["title"], chart["y"]["title"]) == ("one-way delay, ms", "median put")
+        assert chart["x"]["log"] and chart["y"]["log"]
+        line, red = chart["series"][2:]
+        assert [p[:2] for p in line["points"]] == [[x, None if x >= 10 else table[x]] for x in sorted(table)]
+        assert line["points"][0][2] < table[1] < line["points"][0][3]
+        assert red["name"] == "Raft, red" and red["points"][0][:2] == [40, table[40]]
+        assert [10, 10, "Raft: void"] in chart["marks"]
+        for ending in "svg", "csv":
+            assert "one-way delay, ms" in saved(page, f"synod-median-put-by-one-way-delay.{ending}")
 
 
 def test_compare_has_each_script_on_demand():
@@ -160,7 +186,7 @@ def test_compare_has_each_script_on_demand():
         assert FAULTS["cut"].split(" for")[0] in page.text("#cut .code")
         assert cells[0]["replay"] in page.text("#cut .more dl")
         page.find("#cut .run .arrow")
-        _, rates, _, gaps, _ = check(page, data)
+        _, _, rates, _, gaps, _ = check(page, data)
         for e, cell in enumerate(cells):
             assert [y for _, y in rates["series"][e]["points"]] == [r for r in cell["profile"]["rates"] if r is not None]
             assert [x for x, _ in gaps["series"][e]["points"][1:]] == sorted(cell["measures"]["gap_us"]["samples"])
@@ -169,14 +195,14 @@ def test_compare_has_each_script_on_demand():
         for word in "ok", "down_us", "syncs_per_commit":
             row = rows[data["measures"][word]["title"]]
             assert [float(row[e + " (value)"]) for e in TITLES] == [c["measures"][word]["median"] for c in cells], row
-            assert [row["measure"], *(row[e] for e in TITLES)] in page.js(TABLES)[5]
+            assert [row["measure"], *(row[e] for e in TITLES)] in page.js(TABLES)[3]
 
 
 def test_compare_says_what_went_wrong():
     wrong = write("wrong.fault", "# </script><b>\n" + SHORT + "expect red K1\n")
     expect(sim("compare", wrong, write("calm.fault", SHORT), "--trials", 1, "-e", "raft", "-o", path("wrong")), RED)
     for page in views(path("wrong.html") + "#wrong"):
-        assert page.text(".badge") == "1 of 2 cells not as expected"
+        assert page.text(".badge") == "1 of 2 runs not as expected"
         assert "</script><b>" in page.text("#wrong p") and not page.all("b")
         page.find("td.bad", "not red as expected")
         page.click("#wrong summary", "seed 1, not as expected")

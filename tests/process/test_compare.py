@@ -257,7 +257,7 @@ def test_classic_makes_an_outage_a_result_and_still_checks_safety():
     hub, busy = (script["engines"][0] for script in scripts)
     assert hub["measures"]["down_us"]["min"] > 18e6 and hub["measures"]["lost"]["max"] == 0
     assert busy["measures"]["gap_us"]["max"] < 50e3  # The first election is not measured.
-    expect(sim(*hub["typical"]["replay"].split()[1:]), GREEN, r"\ne8-constrained-election +(19|20)\d{3} ")
+    expect(sim(*hub["typical"]["replay"].split()[1:]), GREEN, r"(?s)unchecked +`expect.*downtime +(19|20)\.\ds")
     stale = write("stale.fault", CONTROL.replace("red K1", "writes 99999"))
     expect(sim("compare", "--classic", stale, "-e", "raft", "--trials", "1", "--no-output"), RED, "NOT SAFE")
 

@@ -56,6 +56,8 @@ static void put_gain(const struct advice_row *row, uint32_t side, struct buf *ou
         text_add(out, "fewer failed calls");
     } else if (row->situation.measure == MEASURE_MAJORITY_PUT) {
         text_add(out, "faster puts");
+    } else if (row->situation.measure == MEASURE_MAJORITY_CALL) {
+        text_add(out, "faster calls");
     } else {
         text_add(out, "%.1f times as many answered calls", row->means[side] / row->means[1 - side]);
     }
@@ -135,15 +137,17 @@ static bool are_alike(const struct finding *a, const struct finding *b)
 static void put_scripts(struct findings all, const struct finding *like, bool begins_sentence,
                         struct buf *out)
 {
-    static const char *const prepositions[2][2] = {{"with", "With"}, {"in", "In"}};
-    bool own = like->situation->kind == SITUATION_OWN;
-    const char *quote = own ? "\"" : "";
+    static const char *const prepositions[][2] = {[SITUATION_PLAIN] = {"with", "With"},
+                                                  [SITUATION_BUSY] = {"with", "With"},
+                                                  [SITUATION_OWN] = {"in", "In"},
+                                                  [SITUATION_POINT] = {"at", "At"}};
+    const char *quote = like->situation->kind == SITUATION_OWN ? "\"" : "";
     uint32_t count = 0;
     uint32_t said = 0;
     for (const struct finding *f = all.at; f < all.at + all.count; f++) {
         count += are_alike(f, like);
     }
-    text_add(out, "%s ", prepositions[own][begins_sentence]);
+    text_add(out, "%s ", prepositions[like->situation->kind][begins_sentence]);
     for (struct finding *f = all.at; f < all.at + all.count; f++) {
         if (are_alike(f, like)) {
             text_add(out, "%s%s%.100s%s", joint(said++, count, " or "), quote, f->situation->noun,

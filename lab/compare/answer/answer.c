@@ -168,7 +168,11 @@ static const char *const NOTE_TEXTS[NOTES] = {
 
 static bool note_applies(const struct comparison *c, uint32_t script, enum note note)
 {
-    bool sticky = c->options->scripts[script].scenario.sticky >= SWITCH_ON;
+    const struct scenario *s = &c->options->scripts[script].scenario;
+    if (note == NOTE_ESTIMATED && scenario_is_point(s) && !scenario_has_faults(s)) {
+        return false; /* Such a series shows no pauses. */
+    }
+    bool sticky = s->sticky >= SWITCH_ON;
     uint32_t trials[NOTES] = {0};
     for (uint32_t e = 0; e < c->options->engines_count; e++) {
         const struct compare_cell *cell = compare_cell(c, script, e);
@@ -210,10 +214,13 @@ static bool say_note(const struct comparison *c, enum note note, struct buf *out
         say_unchecked(c, out);
         return out->size > 0;
     }
+    bool series = situation_is_series(c->options);
+    const char *preposition = series ? "At " : "In ";
     for (uint32_t s = 0; s < c->options->scripts_count; s++) {
+        const struct compare_script *script = &c->options->scripts[s];
         if (note_applies(c, s, note)) {
-            ERR_IGNORE(buf_printf(out, "%s%s, ", out->size == 0 ? "In " : "",
-                                  c->options->scripts[s].name));
+            text_add(out, "%s%s, ", out->size == 0 ? preposition : "",
+                     series ? script->scenario.point.label : script->name);
         }
     }
     return out->size > 0 && buf_printf(out, "%s", NOTE_TEXTS[note]) == OK;

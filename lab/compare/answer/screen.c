@@ -29,10 +29,15 @@ struct groups {
     uint32_t count;
 };
 
+/* Only a series has more than PLAIN_GROUPS. It omits the first and the last if they are empty. */
+enum { PLAIN_GROUPS = 3 };
 static const struct group FAULTS[] = {
     {"longest pause, ms", MEASURE_PAUSE, 1000, 0},
     {"failed calls, %", MEASURE_MAJORITY_FAILED, 1, 1},
     {"median put, ms", MEASURE_MAJORITY_PUT, 1000, 1},
+    {"p99 put, ms", MEASURE_MAJORITY_PUT_P99, 1000, 1},
+    {"throughput, 1/s", MEASURE_THROUGHPUT, 1, 0},
+    {"catch-up, ms", MEASURE_CATCH_UP, 1000, 0},
 };
 
 static const struct group TAILS[] = {
@@ -54,6 +59,16 @@ const char *screen_mark(int8_t sign)
     return sign < 0 ? "*" : "!";
 }
 
+static const char *title_of(const struct compare_options *o, const struct group *g)
+{
+    for (uint32_t s = 0; s < o->scripts_count && o->named; s++) {
+        if (situation_measure(o, &o->scripts[s], g->measure) != g->measure) {
+            return g->measure == MEASURE_MAJORITY_PUT ? "median call, ms" : "p99 call, ms";
+        }
+    }
+    return g->title;
+}
+
 /* Nine columns fit a terminal only with the first word of each engine's title. */
 static void add_columns(const struct compare_options *o, struct groups groups, struct table *t)
 {
@@ -65,7 +80,7 @@ static void add_columns(const struct compare_options *o, struct groups groups, s
             (void) snprintf(word, sizeof word, "%.*s", (int) strcspn(title, is_paxos ? " -" : ""),
                             title);
             table_column(t, word, true);
-            t->columns[t->columns_count - 1].group = g->title;
+            t->columns[t->columns_count - 1].group = title_of(o, g);
         }
     }
 }
@@ -125,19 +140,28 @@ static void add_engine(const struct ranking *r, const struct situation *s, uint3
     const struct comparison *c = r->comparison;
     const struct compare_cell *cell = compare_cell(c, s->script, engine);
     const char *obstacle = ranking_obstacle(c, cell).word;
-    if (obstacle != NULL) {
-        table_set(t, 1 + engine, "%s", obstacle)->tone = cell->wrong > 0 ? TONE_BAD : TONE_QUIET;
-        return;
-    }
+    bool is_point = scenario_is_point(&cell->script->scenario);
     for (uint32_t i = 0; i < groups.count; i++) {
-        const struct group *g = &groups.at[i];
-        int8_t sign = sign_of(r, s->script, g, engine);
         uint32_t column = 1 + (i * c->options->engines_count) + engine;
-        double mean = compare_mean(c, cell, g->measure);
+        if (obstacle != NULL) {
+            table_set(t, column, "%s", i == 0 || is_point ? obstacle : "")->tone =
+                cell->wrong > 0 ? TONE_BAD : TONE_QUIET;
+            continue;
+        }
+        struct group g = groups.at[i];
+        g.measure = situation_measure(c->options, cell->script, g.measure);
+        int8_t sign = sign_of(r, s->script, &g, engine);
+        const char *mark = screen_mark(sign);
+        if (ranking_caveat(cell) != NULL) {
+            mark = cell->missed > 0 ? "#" : "~";
+        }
+        double mean = compare_mean(c, cell, g.measure);
         double range_ms[2];
-        struct table_cell *to = set_number(t, column, g, mean, screen_mark(sign));
-        if (g->measure == MEASURE_PAUSE && !isnan(mean) && pause_range(c, cell, range_ms)) {
-            (void) table_set(t, column, "%s%.0f-%.0f", screen_mark(sign), range_ms[0], range_ms[1]);
+        struct table_cell *to = set_number(t, column, &g, mean, mark);
+        /* A point keeps the mean that its plot shows. */
+        bool may_be_range = g.measure == MEASURE_PAUSE && !isnan(mean) && !is_point;
+        if (may_be_range && pause_range(c, cell, range_ms)) {
+            (void) table_set(t, column, "%s%.0f-%.0f", mark, range_ms[0], range_ms[1]);
         }
         if (cell->missed > 0) {
             to->tone = TONE_BAD;
@@ -155,14 +179,16 @@ static void add_scripts(const struct ranking *r, struct groups groups, struct ta
         (void) snprintf(corner, sizeof corner, "on %u nodes",
                         o->scripts[r->situations[0].script].scenario.nodes);
     }
-    table_column(t, corner, false);
+    table_column(t, situation_is_series(o) ? o->scripts[0].scenario.point.axis : corner, false);
     add_columns(o, groups, t);
     for (const struct situation *s = r->situations; s < r->situations + r->situations_count; s++) {
         if (s->measure != MEASURE_PAUSE || s->noun == NULL) {
             continue;
         }
         table_row(t);
-        table_set(t, 0, "%s", s->title)->link = o->scripts[s->script].name;
+        const struct compare_script *script = &o->scripts[s->script];
+        const char *title = s->kind == SITUATION_POINT ? script->scenario.point.value : s->title;
+        table_set(t, 0, "%s", title)->link = script->name;
         for (uint32_t e = 0; e < o->engines_count; e++) {
             add_engine(r, s, e, groups, t);
         }
@@ -191,22 +217,45 @@ static void say_title(const struct ranking *r, struct buf *out)
     }
 }
 
+static struct groups groups_of(const struct comparison *c)
+{
+    const struct compare_options *o = c->options;
+    if (!situation_has_series(o)) {
+        return (struct groups) {FAULTS, PLAIN_GROUPS};
+    }
+    bool has_pauses = false;
+    bool has_returns = false;
+    for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
+        has_pauses |= !isnan(compare_mean(c, &c->cells[i], MEASURE_PAUSE));
+        has_returns |= !isnan(compare_mean(c, &c->cells[i], MEASURE_CATCH_UP));
+    }
+    uint32_t from = has_pauses ? 0 : 1;
+    uint32_t to = ARRAY_SIZE(FAULTS) - (has_returns ? 0 : 1);
+    return (struct groups) {FAULTS + from, to - from};
+}
+
 void screen_faults(const struct ranking *r, struct table *t)
 {
     const struct compare_options *o = r->comparison->options;
+    bool has_caveat = false;
     struct buf text;
+    for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
+        has_caveat |= ranking_caveat(&r->comparison->cells[i]) != NULL;
+    }
     buf_init(&text, TEXT_MAX);
     say_title(r, &text);
     text_add(&text, "%c", '\0');
     table_init(t, (const char *) text.data);
-    add_scripts(r, (struct groups) {FAULTS, ARRAY_SIZE(FAULTS)}, t);
+    add_scripts(r, groups_of(r->comparison), t);
     buf_clear(&text);
-    text_add(&text, "In a pause, no node answers a write.");
-    if (o->run.trials >= RANGE_RUNS_MIN) {
-        text_add(&text, " If pauses vary widely, their rounded range replaces the mean.");
+    if (groups_of(r->comparison).at->measure == MEASURE_PAUSE) {
+        text_add(&text, "In a pause, no node answers a write. ");
+    }
+    if (o->run.trials >= RANGE_RUNS_MIN && !situation_is_series(o)) {
+        text_add(&text, "Pauses that vary widely show their range. ");
     }
     text_add(&text,
-             " Calls count if they begin during a fault, at a node that can reach a majority.");
+             "Calls count if they begin during a fault, at a node that can reach a majority.");
     if (situation_is_standard(o)) {
         text_add(&text, " They time out after 500 ms. The 2 of 5 include the leader, which in "
                         "Basic Paxos means node 1. A dash: nothing to measure.");
@@ -214,8 +263,15 @@ void screen_faults(const struct ranking *r, struct table *t)
             text_add(&text, " The regions get 50 calls/s.");
         }
     } else {
-        text_add(&text, " A dash means that a run had no probes or no such calls, or that most of "
-                        "its puts failed.");
+        text_add(&text, " A dash means that a run had no probes or no such calls, or that too "
+                        "many of them failed.");
+    }
+    if (o->scripts_count > 1 && !situation_is_series(o) &&
+        title_of(o, &FAULTS[PLAIN_GROUPS - 1]) != FAULTS[PLAIN_GROUPS - 1].title) {
+        text_add(&text, " In a script with puts, the latency is that of the puts.");
+    }
+    if (has_caveat) {
+        text_add(&text, " A point with # is red, and one with ~ was overloaded.");
     }
     if (r->judges) {
         text_add(&text, " " SCREEN_MARKS_TEXT, ranking_title(o->engines[r->reference]));

@@ -9,7 +9,8 @@
 
 #include "lab/compare/ranking.h"
 
-/* Has a row for each script, with the longest pause, the failed calls and the median put. */
+/* Has a row for each script, with the longest pause, the failed calls and the median put. A
+ * series adds the p99, the throughput and the time to catch up. */
 void screen_faults(const struct ranking *r, struct table *t);
 
 /* Has the same rows, with the downtime and the p99 of the puts. Only the page shows it. */

@@ -1,0 +1,197 @@
+/*
+ * lists.c - see lists.h.
+ */
+#include "lab/scenario/series/lists.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/text/unicode.h"
+#include "lab/scenario/scenario_field.h"
+#include "lab/scenario/series/series.h"
+
+struct value_list {
+    struct bytes before, after; /* These are the parts of its line outside of its braces. */
+    char values[SERIES_POINTS_MAX][SCENARIO_VALUE_MAX];
+    uint32_t count;
+};
+
+/* The first word of a line and the word before its list name the axis. "" stands for any line. */
+static const struct {
+    const char *line, *word, *title;
+} AXES[] = {
+    {"", "election", "election timeout"}, {"", "heartbeat", "heartbeat interval"},
+    {"", "loss", "packet loss"},          {"network", "delay", "one-way delay"},
+    {"", "for", "length of the fault"},   {"", "at", "time of the fault"},
+    {"", "nodes", "number of nodes"},     {"", "clients", "number of clients"},
+    {"", "value", "value size"},          {"clients", "rate", "offered calls per second"},
+    {"mix", "get", "gets in the mix"},    {"mix", "put", "puts in the mix"},
+};
+
+/* These units may be a word of their own. */
+static const char *const UNITS[] = {"us",  "ms",  "s",         "%",
+                                    "KiB", "MiB", "elections", "election-timeouts"};
+
+/* Returns the offset of the first of these characters, or the size of the text. */
+static size_t find(struct bytes text, size_t from, const char *characters)
+{
+    while (from < text.size &&
+           (text.data[from] == '\0' || strchr(characters, text.data[from]) == NULL)) {
+        from++;
+    }
+    return from;
+}
+
+/* Reads the list whose first brace is at `open`. */
+static int read_list(struct bytes line, size_t open, struct value_list *list, struct buf *error)
+{
+    size_t close = find(line, open + 1, "{}#");
+    if (line.data[open] != '{' || close == line.size || line.data[close] != '}') {
+        return scenario_error(error, "the braces do not match; write a list as {1,2,3}");
+    }
+    *list = (struct value_list) {.before = bytes_of(line.data, open),
+                                 .after = bytes_after(line, close + 1)};
+    for (size_t from = open + 1; from <= close;) {
+        size_t to = find(line, from, ",}");
+        struct bytes value = unicode_trim(bytes_of(line.data + from, to - from));
+        if (list->count == SERIES_POINTS_MAX) {
+            return scenario_error(error, "a list has at most %d values", SERIES_POINTS_MAX);
+        }
+        if (value.size == 0 || value.size >= SCENARIO_VALUE_MAX) {
+            return scenario_error(error, "value %u of the list is %s", list->count + 1,
+                                  value.size == 0 ? "missing" : "too long");
+        }
+        memcpy(list->values[list->count++], value.data, value.size);
+        from = to + 1;
+    }
+    return OK;
+}
+
+/* A leading zero is refused, because it is usually the rest of a number such as 1,000. */
+static bool is_plain_number(const char *text)
+{
+    char *end;
+    const char *digits = text + (text[0] == '-');
+    (void) strtod(text, &end);
+    bool decimal = *end == '\0' && digits[strspn(digits, "0123456789.")] == '\0';
+    return decimal && !(digits[0] == '0' && isdigit(digits[1]));
+}
+
+static int check_axis(const struct value_list *list, struct buf *error)
+{
+    struct bytes before = list->before;
+    before.size -= before.size > 0 && before.data[before.size - 1] == '.';
+    if ((before.size > 0 && isdigit(before.data[before.size - 1])) ||
+        (list->after.size > 0 && isdigit(list->after.data[0]))) {
+        return scenario_error(error, "write all digits of each number inside the list");
+    }
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (!is_plain_number(list->values[i])) {
+            return reader_bad(&(struct reader) {.error = error}, bytes_str(list->values[i]),
+                              "the first list takes plain numbers with commas between them, and "
+                              "their unit follows it, as in {500,1000}ms");
+        }
+        for (uint32_t k = 0; k < i; k++) {
+            if (strtod(list->values[k], NULL) == strtod(list->values[i], NULL)) {
+                return scenario_error(error, "the first list has %s twice", list->values[i]);
+            }
+        }
+    }
+    return OK;
+}
+
+static void name_axis(const struct value_list *list, struct scenario_point *p)
+{
+    struct reader r = {0};
+    struct bytes title = unicode_trim(list->before);
+    struct bytes unit = {list->after.data, 0};
+    ERR_IGNORE(reader_split(&r, list->before)); /* The parser reports a line that is too long. */
+    for (size_t i = 0; i < ARRAY_SIZE(AXES) && r.count > 0; i++) {
+        if ((AXES[i].line[0] == '\0' || word_is(r.words[0], AXES[i].line)) &&
+            word_is(r.words[r.count - 1], AXES[i].word)) {
+            title = bytes_str(AXES[i].title);
+        }
+    }
+    ERR_IGNORE(reader_split(&r, list->after));
+    for (size_t i = 0; i < ARRAY_SIZE(UNITS) && r.count > 0; i++) {
+        if (r.words[0].data == list->after.data || word_is(r.words[0], UNITS[i])) {
+            unit = bytes_of(r.words[0].data, find(r.words[0], 0, ".+<,"));
+        }
+    }
+    (void) snprintf(p->axis, sizeof p->axis, "%.*s%s%.*s", (int) u64_min(title.size, 80),
+                    (const char *) title.data, unit.size > 0 ? ", " : "", (int) unit.size,
+                    (const char *) unit.data);
+    (void) snprintf(p->label, sizeof p->label, "%.23s%s%.*s", list->values[p->index],
+                    unit.size > 0 ? " " : "", (int) unit.size, (const char *) unit.data);
+}
+
+/* The first list becomes the axis, and all others must be as long. */
+static int take_list(const struct value_list *list, uint32_t line, struct scenario_point *p,
+                     struct buf *error)
+{
+    if (p->count == 0) {
+        ASSERT(p->index < list->count);
+        p->count = list->count;
+        p->line = line;
+        memcpy(p->value, list->values[p->index], sizeof p->value);
+        name_axis(list, p);
+        return check_axis(list, error);
+    }
+    if (list->count != p->count) {
+        return scenario_error(error,
+                              "all lists advance together, so this one needs %u values like that "
+                              "in line %u, and has %u",
+                              p->count, p->line, list->count);
+    }
+    return OK;
+}
+
+static int expand_line(struct bytes line, uint32_t number, struct buf *out,
+                       struct scenario_point *p, struct buf *error)
+{
+    struct reader r = {0};
+    struct value_list list = {0};
+    size_t copied = 0;
+    size_t from = 0;
+    ERR_IGNORE(reader_split(&r, line));
+    if (reader_peek(&r, "site") && r.count > 1) {
+        from = (size_t) (r.words[1].data - line.data) + r.words[1].size;
+    }
+    for (size_t at = find(line, from, "{}#"); at < line.size && line.data[at] != '#';
+         at = find(line, copied, "{}#")) {
+        if (read_list(line, at, &list, error) != OK || take_list(&list, number, p, error) != OK) {
+            return ERR_INVALID;
+        }
+        if (reader_peek(&r, "nodes")) {
+            p->nodes_line = number;
+        }
+        ERR_IGNORE(buf_append(out, line.data + copied, at - copied)); /* `out` has room for all. */
+        ERR_IGNORE(buf_printf(out, "%s", list.values[p->index]));
+        copied = line.size - list.after.size;
+    }
+    ERR_IGNORE(buf_append(out, line.data + copied, line.size - copied));
+    return buf_printf(out, "\n");
+}
+
+int lists_expand(struct bytes text, uint32_t index, struct buf *out,
+                 struct scenario_point *ret_point, struct buf *error)
+{
+    size_t before = error == NULL ? 0 : error->size;
+    ASSERT(out->size_max > text.size + 1);
+    *ret_point = (struct scenario_point) {.index = index};
+    buf_clear(out);
+    for (uint32_t number = 1; text.size > 0; number++) {
+        ERR_IGNORE(scenario_error(error, "line %u: ", number));
+        if (expand_line(unicode_next_line(&text), number, out, ret_point, error) != OK) {
+            return ERR_INVALID;
+        }
+        if (error != NULL) {
+            buf_truncate(error, before);
+        }
+    }
+    return OK;
+}

@@ -1,0 +1,58 @@
+/*
+ * test_script_options.c - a user can find every `option` of a fault script.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text/text.h"
+#include "lab/scenario/scenario_field.h"
+#include "lab/scenario/scenario_hint.h"
+#include "tests/support/test.h"
+
+static const char *const WORDS[] = {
+#define X(name, word, ...) word,
+    SCENARIO_OPTION_MAP(X)
+#undef X
+};
+
+TEST(test_options_are_in_the_reference_with_default_and_setting)
+{
+    struct scenario defaults;
+    struct buf page;
+    uint32_t missing = 0;
+    scenario_init(&defaults, NULL, 1);
+    buf_init(&page, SCENARIO_TEXT_MAX);
+    assert_ok(scenario_read_file("docs/reference/fault-language.md", &page, NULL));
+    for (enum scenario_option i = 0; i < SCENARIO_OPTIONS; i++) {
+        const char *setting = scenario_option_setting(i);
+        char usual[FIELD_TEXT_MAX];
+        char row[256];
+        field_text(field_find(scenario_fields, "option", bytes_str(WORDS[i])), &defaults, usual);
+        (void) snprintf(row, sizeof row, "| `%s` | `%s` | %s%s", WORDS[i], usual,
+                        setting != NULL ? "`" : "", setting != NULL ? setting : "");
+        if (memmem(page.data, page.size, row, strlen(row)) == NULL) {
+            print_message("missing: %s\n", row);
+            missing++;
+        }
+    }
+    assert_int_equal(missing, 0);
+    buf_release(&page);
+}
+
+TEST(test_options_are_suggested_for_their_settings_and_for_typos)
+{
+    struct scenario s;
+    struct buf error;
+    for (enum scenario_option i = 0; i < SCENARIO_OPTIONS; i++) {
+        const char *setting = scenario_option_setting(i);
+        if (setting != NULL) {
+            assert_string_equal(scenario_option_meant(bytes_str(setting)), WORDS[i]);
+        }
+    }
+    buf_init(&error, SCENARIO_ERROR_MAX);
+    assert_int_equal(scenario_parse(bytes_str("option hartbeat 1ms"), &s, &error), ERR_INVALID);
+    text_add(&error, "%c", '\0');
+    assert_non_null(strstr((const char *) error.data, "did you mean `heartbeat`?"));
+    scenario_release(&s);
+    buf_release(&error);
+}

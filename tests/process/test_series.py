@@ -1,0 +1,172 @@
+"""A list in a fault script makes a series, and the built-in series look as theory predicts."""
+
+import csv
+import json
+import re
+import shlex
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from synod_cluster import ROOT
+from synod_sim import GREEN, RED, SIM, USAGE, expect, path, sim, write
+
+BRIEF = "length 1500ms warm-up 1s\nclients 2\n"
+
+
+def compare(script, *flags, code=GREEN):
+    """Returns the screen, and the scripts of the JSON."""
+    screen = expect(sim("compare", script, "-o", path("series"), *flags), code).stdout
+    return screen, json.loads(Path(path("series.json")).read_text())["scripts"]
+
+
+@pytest.mark.parametrize("flags", [[], ["--classic"]])
+def test_each_point_is_the_script_with_its_values(flags):
+    file = write("my series.fault", BRIEF + "network delay {1, 2.5}ms # {\nnodes {3,5}\n")
+    screen, points = compare(file, "--trials", 2, *flags)
+    rows = list(csv.reader(Path(path("series.csv")).read_text().splitlines()))
+    assert [row[-1] for row in rows] == ["series_value"] + ["1"] * 6 + ["2.5"] * 6
+    assert [(p["series"]["axis"], p["series"]["value"]) for p in points] == [("one-way delay, ms", x) for x in (1, 2.5)]
+    assert "\n2.5 " in screen and "throughput" in screen and "p99" in screen
+    assert max(len(line) for line in screen.splitlines() if not line.startswith("wrote")) <= 80
+    _, [plain] = compare(write("plain.fault", BRIEF + "network delay 2.5ms\nnodes 5\n"), "--trials", 2, *flags)
+    assert [cell["measures"] for cell in plain["engines"]] == [cell["measures"] for cell in points[1]["engines"]]
+    raft = points[1]["engines"][2]
+    expect(sim(*shlex.split(raft["replay"])[1:]), GREEN, "2 of 2 runs")
+    story = expect(sim(*shlex.split(raft["typical"]["replay"])[1:]), GREEN, "fault@2.5  5 nodes").stdout
+    expect(sim(*shlex.split(re.search("see it: (.*)", story)[1])[1:]), GREEN)
+    assert ("option pre-vote off" in Path(path("run.html")).read_text()) == bool(flags)
+
+
+def test_run_checks_every_point_and_other_commands_list_them():
+    file = write("s.fault", BRIEF + "expect writes {1,9999,2}\n")
+    expect(sim("run", file, "-e", "raft", "-q"), RED, r"(?s)^green.*@1 .*RED.*@9999 .*green.*@2 ")
+    for words in ["show", file], ["shrink", file], ["run", file, "--print"], ["run", file + "@7"]:
+        expect(sim(*words), USAGE, "^$", "s.fault@1, @9999, @2")
+    expect(sim("run", "by-nodes@5", "-e", "raft", "--print"), GREEN, "\nnodes 5\n")
+    expect(sim("run", "crash-leader@5"), USAGE, "^$", "has no list")
+
+
+@pytest.mark.parametrize(
+    ("lines", "cause"),
+    [
+        ("nodes {3,5", "line 3: the braces do not match"),
+        ("nodes 3}", "line 3: the braces do not match"),
+        ("nodes {3,{5}}", "line 3: the braces do not match"),
+        ("nodes {3,,5}", "line 3: value 2 of the list is missing"),
+        ("nodes {3 5}", "line 3: .*with commas"),
+        ("nodes {3,3.0}", "line 3: .*twice"),
+        ("nodes {3,9}", "line 3: nodes: 9 is outside"),
+        ("seed {500,1,000}", "line 3: `000`"),
+        ("seed {1,2}00", "line 3: write all digits"),
+        ("network delay {5ms,1s}", "line 3: .*unit follows"),
+        ("nodes {3,5}\nseed {1,2,3}", "line 4: .*needs 2 values like that in line 3, and has 3"),
+        ("nodes {3,5}\nseed {1}", "line 4: .*has 1"),
+        (f"seed {set(range(33))}", "line 3: .*at most 32"),
+        ("option election {500,50}ms", "heartbeat.*list in line 3 is 50"),
+        ("seed {1,2}\nnodes {3,5}", "line 4: .*leave out --nodes"),
+    ],
+)
+def test_a_bad_list_is_refused_before_anything_runs(lines, cause):
+    for command in "run", "compare":
+        expect(sim(command, write("bad.fault", BRIEF + lines), "--nodes", 3), USAGE, "^$", cause)
+
+
+def test_lists_are_read_after_decoding_and_comments():
+    text = f"# \u4e0a\u7b2c {'word ' * 60}{{1,2,3}}\r\n{BRIEF}"
+    for encoding in "utf-16", "utf-8-sig":
+        for more, count in ("", 1), ("nodes {1,3}", 2):
+            Path(path("a@b")).write_text(text + more, encoding)
+            assert len(compare(path("a@b"), "-e", "raft", "--trials", 1)[1]) == count
+    words = [SIM, "run", "/dev/stdin", "-e", "raft"]
+    expect(subprocess.run(words, input=BRIEF, capture_output=True, text=True, check=False), GREEN)
+
+
+def test_those_who_want_a_series_are_told_how():
+    for words in ["compare", "--nodes", "3,5,7"], ["sweep", "my.fault"]:
+        expect(sim(*words), USAGE, "^$", r"nodes \{3,5,7\}.*compare")
+
+
+def test_points_that_are_not_ordinary_are_marked():
+    lines = "length 1500ms warm-up 1s\nclients 8 rate {50,51,52,5000}\nexpect writes {1,9999,1,1}\n"
+    file = write("marked.fault", lines + "require writes {1,1,9999,1}\n")
+    screen, points = compare(file, "-e", "raft", "--trials", 1, code=RED)
+    assert re.search(r"\n50 +\d.*\n51 +#.*\n52 +void.*\n5000 +~", screen), screen
+    cells = [point["engines"][0] for point in points]
+    assert [cell.get("obstacle", cell.get("caveat")) for cell in cells] == [None, "red", "void", "overloaded"]
+
+
+@pytest.mark.parametrize("kind", ["get", "local"])
+def test_a_load_of_reads_shows_its_latency(kind):
+    screen, _ = compare(write("reads.fault", f"{BRIEF}mix {kind} 1\n"), "-e", "raft", "--trials", 1)
+    assert re.search(r"median call, ms\n.*\nreads .* [\d.]+\n", screen), screen
+
+
+@pytest.mark.parametrize("fault", ["crash", "isolate", "pause"])
+def test_catching_up_is_measured_only_if_the_node_returns(fault):
+    lines = f"length 4s\nclients 4 sticky leader\nat 2s {fault} follower for {{1,9}}s\n"
+    screen, points = compare(write("away.fault", lines), "-e", "raft", "--trials", 1)
+    returned, away = (point["engines"][0]["measures"]["catch_up_us"]["mean"] for point in points)
+    assert 0 < returned < 500e3 and away is None and "catch-up" in screen
+
+
+@pytest.mark.long
+def test_a_series_runs_on_real_processes():
+    lines = "length 8s\nclients 4 sticky leader\nat 3s crash follower for {1,2}s\n"
+    _, points = compare(write("real.fault", lines), "--real", "-e", "raft", "--trials", 1)
+    assert [(point["series"]["value"], point["engines"][0]["trials"]) for point in points] == [(1, 1), (2, 1)]
+
+
+# ---- What theory predicts. Each function gets an engine's means by the value of the axis.
+
+
+def by_election_timeout(leads, means):
+    """The first of two timers fires after 4/3 timeouts on average. Basic Paxos waits for no election."""
+    low, high = (1.1, 1.8) if leads else (0, 0.7)
+    return all(low < m["pause_us"] / 1e3 / timeout < high for timeout, m in means.items())
+
+
+def by_nodes(leads, means):
+    """Each peer costs at most three or five messages, but a quorum answers in parallel."""
+    each = [means[n]["messages_per_op"] / (n - 1) for n in (3, 5, 7)]
+    latency = [m["majority_put_p50_us"] for m in means.values()]
+    linear = max(each) < 1.3 * min(each) and max(each) < (4 if leads else 7)
+    return linear and latency == sorted(latency) and latency[3] < 1.3 * latency[1]
+
+
+def by_packet_loss(_, means):
+    """The slowest puts wait for TCP's timeout of 200 ms, and the clients wait with them."""
+    rates = [m["throughput"] for m in means.values()]
+    return rates == sorted(rates, reverse=True) and means[0]["p99_us"] < 50e3 and means[10]["p99_us"] > 200e3
+
+
+def by_network_delay(leads, means):
+    """Each phase is a round trip and a sync of at most 1.5 ms."""
+    phases = 1 if leads else 2
+    return all(0 < m["majority_put_p50_us"] / 1e3 / phases - 2 * delay < 1.5 for delay, m in means.items())
+
+
+def by_read_share(_, means):
+    """A read takes one round trip of 3.1 ms on average, and four clients wait for theirs."""
+    rates = [m["throughput"] for m in means.values()]
+    return rates == sorted(rates) and rates[-1] == pytest.approx(4 / 3.1e-3, rel=0.15)
+
+
+def by_outage(_, means):
+    """The backlog drains through the part of the link that new puts leave free."""
+    used = 100 * 2048 / 2**20
+    return all(0.9 < m["catch_up_us"] / 1e6 / (away * used / (1 - used)) < 1.4 for away, m in means.items())
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("file", sorted(Path(ROOT, "lab/faults/series").iterdir()), ids=lambda file: file.stem)
+def test_a_built_in_series_follows_theory(file):
+    assert file.stem not in sim("compare", "--list").stdout
+    assert file.read_text().split("\n", 1)[1] in Path(ROOT, "docs/learn/series.md").read_text()
+    screen, points = compare(file.stem)
+    for e, leads in enumerate([False, True, True]):
+        cells = {point["series"]["value"]: point["engines"][e] for point in points}
+        assert not any("obstacle" in cell or "caveat" in cell for cell in cells.values()), screen
+        means = {x: {word: m["mean"] for word, m in cell["measures"].items()} for x, cell in cells.items()}
+        assert globals()[file.stem.replace("-", "_")](leads, means), (e, screen)
