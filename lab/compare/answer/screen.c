@@ -15,7 +15,7 @@ enum { TEXT_MAX = 1024 };
 
 /* Pauses are shown as a range if the longest run exceeds the shortest by this time and this share.
  * Fewer runs than RANGE_RUNS_MIN would show too little of that range. */
-enum { RANGE_US = 150000, RANGE_PERCENT = 25, RANGE_RUNS_MIN = 10 };
+enum { RANGE_US = 100000, RANGE_PERCENT = 25, RANGE_RUNS_MIN = 10 };
 
 struct group {
     const char *title;
@@ -114,7 +114,12 @@ static int8_t sign_of(const struct ranking *r, uint32_t script, const struct gro
 
 static double rough_ms(double us)
 {
-    double step_ms = us < 100000 ? 10 : 100;
+    double step_ms = 100;
+    if (us < 100000) {
+        step_ms = 10;
+    } else if (us < 300000) {
+        step_ms = 50;
+    }
     return round(us / 1000 / step_ms) * step_ms;
 }
 
