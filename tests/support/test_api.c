@@ -7,6 +7,7 @@
 
 #include "kv/replica/replica_defaults.h"
 #include "kv/watch/watch.h"
+#include "base/text/text.h"
 #include "proto/pb.h"
 
 struct test_api front;
@@ -86,6 +87,12 @@ void front_make(uint32_t nodes)
 
 void front_start(void)
 {
+    node_start_leading();
+    front_connect();
+}
+
+void front_connect(void)
+{
     const struct grpc_callbacks callbacks = {
         .on_message = on_message,
         .on_end = on_end,
@@ -94,7 +101,6 @@ void front_start(void)
     struct grpc_limits limits;
     grpc_limits_init(&limits);
     limits.window = 65535;
-    node_start_leading();
     node.on_reply = on_reply;
     front.api = api_new(&front.options, node.replica);
     api_connection_init(front.api, &front.connection);
@@ -144,6 +150,27 @@ struct front_call *front_unary(const char *path, const void *request)
     front_send(call, request);
     front_send(call, NULL);
     return call;
+}
+
+const char *front_http(const char *path, const char *body)
+{
+    const char *content = body == NULL ? "" : body;
+    const char *request = text_in(&node.arena, "%s %s HTTP/1.1\r\nHost: localhost\r\n"
+                                  "Content-Length: %zu\r\n\r\n%s",
+                                  body == NULL ? "GET" : "POST", path, strlen(content), content);
+    const char *response = "";
+    struct api_connection connection;
+    api_connection_init(front.api, &connection);
+    ASSERT(api_connection_feed(&connection, bytes_str(request)) == OK);
+    if (body != NULL) {
+        front_settle();
+    }
+    for (struct bytes out; (out = api_connection_output(&connection)).size > 0;) {
+        response = text_in(&node.arena, "%s%.*s", response, (int) out.size, (const char *) out.data);
+        api_connection_sent(&connection, out.size);
+    }
+    api_connection_release(&connection);
+    return response;
 }
 
 bool front_turn(void)

@@ -59,6 +59,7 @@ extern struct test_api front;
 
 void front_make(uint32_t nodes);
 void front_start(void);           /* this node leads */
+void front_connect(void);         /* in place of front_start, for a node that has started */
 void front_end(void);             /* ASSERTs that the calls have left nothing behind */
 int front_teardown(void **state); /* the same, for TEST_FIXTURE */
 
@@ -67,6 +68,10 @@ int front_teardown(void **state); /* the same, for TEST_FIXTURE */
 struct front_call *front_open(const char *path);
 void front_send(struct front_call *call, const void *request);
 struct front_call *front_unary(const char *path, const void *request);
+
+/* Sends a request of HTTP/1.1 on a connection of its own: a POST, or a GET if `body` is NULL.
+ * Returns as much of the response as comes without time passing. It lives until front_end. */
+const char *front_http(const char *path, const char *body);
 
 /* One turn as in a server, with the disk's work; whether another is due now. */
 bool front_turn(void);
