@@ -234,7 +234,8 @@ enum { API_TOKEN_TEXT_SIZE = 64 };
 void api_token_make(const struct api *a, struct caller caller,
                     char ret_text[API_TOKEN_TEXT_SIZE + 1]);
 
-/* Checks that the caller is root now. Errors: those of auth_check_root. */
+/* Checks that the caller is root now. Errors: those of auth_check_root, and ERR_NO_LEADER (this
+ * node cannot know before it has caught up). */
 MUST_USE int api_check_root(const struct api_call *call);
 
 /* Whether HOST:PORT is on loopback, whatever any DNS says. */

@@ -129,7 +129,7 @@ int api_admit(struct api_call *call,
     }
     if (access != API_LOGIN) {
         call->caller = caller_of(call, s);
-        err = access == API_ROOT || access == API_ROOT_HERE ? auth_check_root(s, call->caller)
+        err = access == API_ROOT || access == API_ROOT_HERE ? api_check_root(call)
                                                             : auth_check_user(s, call->caller);
     }
     err = access == API_GUEST && call->token == NULL ? OK : err;
@@ -149,5 +149,10 @@ int api_admit(struct api_call *call,
 
 int api_check_root(const struct api_call *call)
 {
-    return auth_check_root(replica_state(call->api->replica), call->caller);
+    const struct replica *r = call->api->replica;
+    /* An empty state says that auth is off, which would make everybody root. */
+    if (replica_lacks_auth(r) || replica_may_lack_auth(r)) {
+        return ERR_NO_LEADER;
+    }
+    return auth_check_root(replica_state(r), call->caller);
 }

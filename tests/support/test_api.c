@@ -62,6 +62,12 @@ static void figures(void *ctx, struct api_figures *ret_figures)
         (struct api_figures){.cluster = "test", .settings = "", .log_sync_bounds = &bounds};
 }
 
+static void no_metrics(void *ctx, struct buf *out)
+{
+    (void) ctx;
+    (void) out;
+}
+
 void front_make(uint32_t nodes)
 {
     node_make(&scripted_leader_ops, nodes);
@@ -79,6 +85,7 @@ void front_make(uint32_t nodes)
         .renewals_max = 16384,
         .election_us = 500000,
         .figures = figures,
+        .metrics = no_metrics,
         .hash = hash,
         .wall_us = wall_us,
     };
@@ -166,7 +173,8 @@ const char *front_http(const char *path, const char *body)
         front_settle();
     }
     for (struct bytes out; (out = api_connection_output(&connection)).size > 0;) {
-        response = text_in(&node.arena, "%s%.*s", response, (int) out.size, (const char *) out.data);
+        response =
+            text_in(&node.arena, "%s%.*s", response, (int) out.size, (const char *) out.data);
         api_connection_sent(&connection, out.size);
     }
     api_connection_release(&connection);
