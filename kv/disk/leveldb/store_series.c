@@ -25,6 +25,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/disk/store_fetch.h"
+#include "kv/disk/store_guard.h"
 #include "kv/disk/store_internal.h"
 
 #define LEDGER_KEY "~"
@@ -482,6 +483,15 @@ static int store_series_scrub(struct store *base, uint64_t *bytes, struct error 
     return rc == OK && s->scrubbed == SERIES ? ERR_AGAIN : rc;
 }
 
+/* The series goes first, as in a write. The main database is saved even if the series is not. */
+static int store_series_guard(struct store *base, enum store_guard_level level, struct error *error)
+{
+    struct store_series *s = series_of(base);
+    const int first = store_guard(s->parts[SERIES], level, error);
+    const int second = store_guard(s->parts[MAIN], level, first == ERR_CORRUPT ? NULL : error);
+    return first == ERR_CORRUPT || second == OK ? first : second;
+}
+
 static const struct store_ops store_series_ops = {
     .name = "leveldb",
     .close = store_series_close,
@@ -492,6 +502,7 @@ static const struct store_ops store_series_ops = {
     .reclaim = store_series_reclaim,
     .defragment = store_series_defragment,
     .scrub = store_series_scrub,
+    .guard = store_series_guard,
     .iter_new = iter_series_new,
     .iter_free = iter_series_free,
     .iter_seek = iter_series_seek,

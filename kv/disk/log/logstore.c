@@ -19,6 +19,7 @@
 #include "base/version.h"
 #include "consensus/consensus.h"
 #include "kv/disk/log/logstore_internal.h"
+#include "kv/disk/store_guard.h"
 #include "kv/disk/store_defaults.h"
 #include "kv/disk/store_kind.h"
 
@@ -453,6 +454,11 @@ int logstore_scrub(struct logstore *s, uint64_t *bytes, struct error *error)
 uint64_t logstore_disk_size(struct logstore *s)
 {
     return store_disk_size(s->store);
+}
+
+int logstore_check_files(struct logstore *s, struct error *error)
+{
+    return store_check_files(s->store, error);
 }
 
 const char *logstore_last_error(struct logstore *s)

@@ -223,6 +223,9 @@ MUST_USE int logstore_read(struct logstore *s, uint64_t first, uint64_t last, ui
 /* As store_scrub. */
 MUST_USE int logstore_scrub(struct logstore *s, uint64_t *bytes, struct error *error);
 
+/* Works like store_check_files. */
+MUST_USE int logstore_check_files(struct logstore *s, struct error *error);
+
 /* Approximate bytes on disk. */
 uint64_t logstore_disk_size(struct logstore *s);
 

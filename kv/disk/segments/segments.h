@@ -94,6 +94,10 @@ MUST_USE int segments_read(const struct segments *g, struct segments_window *w,
 /* As store_scrub, for the records to keep. Appends must hold the write_lock of the owner. */
 MUST_USE int segments_scrub(struct segments *g, uint64_t *bytes, struct error *error);
 
+/* Checks that the files of the records to keep are there. Unless appends wait, it may miss one that
+ * they have just reused. Errors: ERR_CORRUPT. */
+MUST_USE int segments_check_present(const struct segments *g, struct error *error);
+
 /* Leaves an empty one. */
 void segments_window_release(struct segments_window *w);
 

@@ -16,6 +16,7 @@
 #include "kv/disk/direct_io.h"
 #include "kv/disk/segments/segments_internal.h"
 #include "kv/disk/store_dir.h"
+#include "kv/disk/store_guard.h"
 #include "kv/disk/store_internal.h"
 
 enum { VERSION = 1, MARKER_SIZE = 4 + 8 + 4 + 4 + 4 };
@@ -116,6 +117,21 @@ int segments_read_marker(struct segments *g)
     if (!sound || g->file_sectors < FILE_SECTORS_MIN || g->file_sectors % BLOCK_SECTORS != 0) {
         store_base_note(g->owner, "its file " SEGMENTS_MARKER " is damaged");
         return ERR_CORRUPT;
+    }
+    return OK;
+}
+
+int segments_check_present(const struct segments *g, struct error *error)
+{
+    if (store_file_lost(g->dir, SEGMENTS_MARKER)) {
+        return store_fail_lost(g->dir, SEGMENTS_MARKER, error);
+    }
+    for (uint64_t file = g->kept / g->file_sectors; file <= g->end / g->file_sectors; file++) {
+        char name[SEGMENT_NAME_SIZE];
+        segment_name(file, name);
+        if (store_file_lost(g->dir, name)) {
+            return store_fail_lost(g->dir, name, error);
+        }
     }
     return OK;
 }

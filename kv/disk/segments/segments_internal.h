@@ -34,8 +34,8 @@ struct segments {
     uint64_t file_first; /* all files from this to file_last are there */
     uint64_t file_last;
     uint64_t file_sound; /* those below have damage that did no harm, and are not used again */
-    uint64_t kept;       /* the oldest record to keep, as the last record says */
-    uint64_t end;        /* of the last record */
+    _Atomic uint64_t kept; /* the oldest record to keep, as the last record says */
+    _Atomic uint64_t end;  /* of the last record */
     uint64_t prepared;   /* above `end`: up to this block all sectors are durable and sound */
     uint32_t attempt;    /* above that of every sector which a torn record has left at `end` */
     int fd;              /* of file fd_file, or -1 */

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/disk/store_guard.h"
 #include "kv/disk/values/value_collector.h"
 #include "kv/disk/values/value_fetch.h"
 
@@ -224,6 +225,20 @@ static int values_scrub(struct store *base, uint64_t *bytes, struct error *error
     return rc;
 }
 
+static int values_guard(struct store *base, enum store_guard_level level, struct error *error)
+{
+    struct value_log *v = log_of(base);
+    struct value_file file = {0};
+    struct value_pin pin;
+    int rc = store_guard(v->rows, level, error);
+    value_catalog_pin(&v->catalog, &pin); /* The collector deletes no file meanwhile. */
+    while (rc == OK && value_catalog_next(&v->catalog, &file)) {
+        rc = value_file_check_present(v->catalog.dir, file.id, error);
+    }
+    value_catalog_unpin(&v->catalog, &pin);
+    return rc;
+}
+
 /* ---- opening ---- */
 
 static void values_close(struct store *base)
@@ -249,6 +264,7 @@ static const struct store_ops store_values_ops = {
     .value_files_size = values_files_size,
     .defragment = values_defragment,
     .scrub = values_scrub,
+    .guard = values_guard,
     .iter_new = iter_values_new,
     .iter_free = iter_values_free,
     .iter_seek = iter_values_seek,

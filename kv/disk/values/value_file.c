@@ -19,6 +19,7 @@
 #include "base/hash/crc32c.h"
 #include "base/mem.h"
 #include "kv/disk/direct_io.h"
+#include "kv/disk/store_guard.h"
 #include "kv/disk/store_internal.h"
 
 enum { BLOCK = 4096, WRITE_SIZE = 256 << 10, SCRUB_SIZE = 1 << 20 };
@@ -42,6 +43,12 @@ uint64_t value_file_id(const char *name)
 {
     const uint64_t id = strtoull(name, NULL, 16);
     return strcmp(name, name_of(id).text) == 0 ? id : 0;
+}
+
+int value_file_check_present(const struct store_dir *dir, uint64_t id, struct error *error)
+{
+    const struct name name = name_of(id);
+    return store_file_lost(dir, name.text) ? store_fail_lost(dir, name.text, error) : OK;
 }
 
 void value_file_delete(const struct store_dir *dir, uint64_t id)

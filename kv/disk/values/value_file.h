@@ -42,6 +42,10 @@ static inline uint64_t value_entry_size(struct bytes key, uint64_t value_size)
 /* Returns the id of the value file with this name, or 0 if it is another kind of file. */
 uint64_t value_file_id(const char *name);
 
+/* Errors: ERR_CORRUPT (the file was deleted or emptied). */
+MUST_USE int value_file_check_present(const struct store_dir *dir, uint64_t id,
+                                      struct error *error);
+
 /* Deletes a file, but not durably. The next open of the store deletes whatever is left. */
 void value_file_delete(const struct store_dir *dir, uint64_t id);
 

@@ -1,0 +1,34 @@
+/*
+ * leveldb_guard.h - looks at the files of an open database for store_guard.h. It only reads.
+ */
+#ifndef SYNOD_KV_DISK_LEVELDB_LEVELDB_GUARD_H
+#define SYNOD_KV_DISK_LEVELDB_LEVELDB_GUARD_H
+
+#include <sys/stat.h>
+
+#include "kv/disk/store_dir.h"
+
+struct leveldb_guard {
+    const struct store_dir *dir; /* This is NULL until leveldb_guard_init succeeds. */
+    int marker_fd;               /* CURRENT stays open, so that no copy gets its inode number. */
+    struct stat marker;
+};
+
+/* What the newest write-ahead file looks like. */
+enum leveldb_wal { LEVELDB_WAL_HAS_ROWS, LEVELDB_WAL_BLANK, LEVELDB_WAL_GONE };
+
+/* Call it after the database is open. The directory is borrowed. Errors: ERR_IO. */
+MUST_USE int leveldb_guard_init(struct leveldb_guard *g, const struct store_dir *dir,
+                                struct error *error);
+void leveldb_guard_release(struct leveldb_guard *g);
+
+/* Checks that the database has all its files, and `tables` tables. LevelDB may compact meanwhile.
+ * Errors: ERR_CORRUPT (a file other than the write-ahead file is lost), ERR_NOT_FOUND (the files
+ * cannot be listed, or their path leads elsewhere). */
+MUST_USE int leveldb_guard_look(const struct leveldb_guard *g, uint64_t tables,
+                                enum leveldb_wal *ret_wal, struct error *error);
+
+/* Returns the oldest write-ahead file that a start would need, or 0 without a sound MANIFEST. */
+uint64_t leveldb_guard_first_wal(const struct leveldb_guard *g);
+
+#endif
