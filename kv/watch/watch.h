@@ -44,7 +44,8 @@ struct watch_response {
      * is empty), ERR_COMPACTED (its start is negative), ERR_TOO_MANY_REQUESTS (watchers_max),
      * those of auth_check_read. With the last ones it is also canceled later, when its caller loses
      * the permission: before any event that is applied behind the loss. ERR_LIMIT cancels it when
-     * the node has no memory for its events of the revision before compact_revision. */
+     * the node has no memory for its events of the revision before compact_revision, and
+     * ERR_UNREADABLE when its next event may be damaged. */
     int refusal;
     int64_t compact_revision; /* canceled because its next event may be compacted; else 0 */
     /* Each piece is one or more encoded fields `events` with tag and length, shared by all watchers

@@ -57,4 +57,8 @@ bool watch_hub_next_fetch(struct watch_hub *hub, struct watch_fetch *ret_fetch);
 MUST_USE int watch_fetched(struct watch_reader *reader, const struct state *s,
                            struct blob *const *rows, uint32_t count);
 
+/* Takes the place of watch_fetched if a row is unreadable. The hub finds out which one, and cancels
+ * the watchers that may need it with ERR_UNREADABLE. Run the hub again. */
+void watch_fetch_failed(struct watch_reader *reader);
+
 #endif

@@ -176,6 +176,8 @@ struct watch_reader {
     bool fetching;
     bool parted;   /* the page holds only a part of a revision */
     int64_t floor; /* of the history, when the page was opened */
+    bool singly;   /* A fetch has failed, so it asks for one row at a time. */
+    struct row_slot *unreadable; /* This row of the page's first revision has failed. */
 };
 
 struct match {

@@ -8,6 +8,7 @@
  */
 #include <stdlib.h>
 
+#include "kv/index/index.h"
 #include "kv/state/mvcc/history.h"
 #include "kv/watch/watch_internal.h"
 #include "proto/pb.h"
@@ -284,6 +285,73 @@ int watch_fetched(struct watch_reader *reader, const struct state *s, struct blo
     return OK;
 }
 
+/* ---- unreadable rows ---- */
+
+void watch_fetch_failed(struct watch_reader *reader)
+{
+    ASSERT(reader->fetching);
+    if (reader->wanted_count == 1) {
+        reader->unreadable = reader->wanted[0];
+    }
+    reader->singly = true;
+    reader->fetching = false;
+    reader->wanted_count = 0;
+}
+
+/* Only the row would name its key, so this asks the index. In doubt, the answer is yes. */
+static bool may_have_event(struct watch_hub *hub, const struct watcher *w, const struct state *s,
+                           int64_t revision)
+{
+    enum { KEYS_MAX = 1 << 18 };
+    if (w->next > revision) {
+        return false;
+    }
+    if (revision <= history_floor(s)) {
+        return true;
+    }
+    const struct bytes end = bytes_empty(w->range.end) ? bytes_of("", 1) : w->range.end;
+    const struct index_range range = {w->range.begin, end};
+    struct index_changes changes;
+    index_changes_begin(history_index(s), &range, revision, &changes);
+    for (uint32_t keys = 0; keys < KEYS_MAX && changes.first > revision; keys++) {
+        hub->work++;
+        if (!index_changes_next(&changes)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Takes one watcher out of a cohort whose revision has an unreadable change. K5: it goes on after
+ * that revision only if it has no event in it. */
+static void pass_or_cancel(struct watch_hub *hub, struct cohort *c, const struct state *s)
+{
+    struct watcher *w = container_of(c->tree, struct watcher, range);
+    const int64_t revision = c->next;
+    if (may_have_event(hub, w, s, revision)) {
+        w->denial = ERR_UNREADABLE;
+        watcher_cancel(w);
+        return;
+    }
+    cohort_leave(w);
+    if (w->next == revision) {
+        w->next++;
+    }
+    list_push_back(&hub->joining, &w->waits);
+}
+
+/* Cancels the watchers that want the value before this change. That may free the cohort. */
+static void cancel_for_previous(struct watch_hub *hub, struct cohort *c, struct key_change *change)
+{
+    series_match(hub, c, (struct changes){change, 1});
+    for (const struct match *m = hub->matches; m < hub->matches + hub->matches_count; m++) {
+        if (m->watcher->prev_kv) {
+            m->watcher->denial = ERR_UNREADABLE;
+            watcher_cancel(m->watcher);
+        }
+    }
+}
+
 /* ---- events ---- */
 
 static Api__KeyValue *key_value(const struct row_slot *slot, Api__KeyValue *kv)
@@ -419,7 +487,20 @@ void reader_step(struct watch_hub *hub, struct watch_reader *reader, struct stat
         reader_close(reader);
         return;
     }
+    if (reader->unreadable != NULL && reader->unreadable->revision.main == revision) {
+        pass_or_cancel(hub, c, s);
+        return;
+    }
+    if (reader->unreadable != NULL) { /* It is older, so it is a previous value. */
+        cancel_for_previous(hub, c, container_of(reader->unreadable, struct key_change, before));
+        reader->unreadable = NULL;
+        return;
+    }
     revision_need(hub, reader, s, c, changes);
+    if (reader->wanted_count > 0 && reader->singly) {
+        reader->wanted_count = 1;
+        return;
+    }
     if (reader->wanted_count > 0) {
         uint64_t end = hub->work + WORK_MAX;
         for (uint32_t at = reader->head + all.count;

@@ -23,6 +23,7 @@ static struct watch_stream *stream; /* the one that the helpers use */
 static struct watch_stream *other;
 static uint64_t now_us;
 static uint64_t rows_brought;
+static struct revision unreadable;
 
 #define REQUEST(of, ...)                                                                           \
     API_NEW(WatchCreateRequest, watch_create_request, .key = API_DATA(of), __VA_ARGS__)
@@ -53,6 +54,7 @@ static int setup(void **state)
 {
     hub_open(5000);
     now_us = 0;
+    unreadable = (struct revision){0};
     return test_state_setup(state);
 }
 
@@ -69,6 +71,13 @@ static int bring(struct watch_fetch f)
 {
     struct blob *rows[256] = {0};
     uint32_t count = f.count - f.optional / 2;
+    for (uint32_t i = 0; i < count; i++) {
+        if (revision_compare(f.revisions[i], unreadable) == 0) {
+            watch_fetch_failed(f.reader);
+            free(f.revisions);
+            return OK;
+        }
+    }
     for (uint32_t i = 0; i < count; i++) {
         rows[i] = row_of(f.revisions[i]);
     }
@@ -138,6 +147,35 @@ static const char *filler(size_t size)
     static char text[32768];
     memset(text, 'x', sizeof text - 1);
     return text + sizeof text - 1 - size;
+}
+
+TEST(test_watch_unreadable_row_cancels_only_those_that_need_it)
+{
+    (void) answer(API_PUT("a", "1"));
+    (void) answer(API_PUT("b", "2"));
+    (void) answer(API_PUT("a", "3"));
+    (void) answer(API_PUT("b", "4"));
+    flush();
+    unreadable.main = 3;
+    WATCH("a", API_TO("c"), .start_revision = 2);
+    WATCH("a", .start_revision = 2);
+    EXPECT("[0@5 created][0@2 a+2][0@5 canceled ERR_UNREADABLE][1@5 created][1@5 a+2 a+4]");
+    WATCH("b", .start_revision = 4, .prev_kv = true);
+    WATCH("b", .start_revision = 4);
+    EXPECT("[2@5 created][2@5 canceled ERR_UNREADABLE][3@5 created][3@5 b+5]");
+}
+
+TEST(test_watch_unreadable_change_of_a_deleted_key_is_not_skipped)
+{
+    (void) answer(API_PUT("a", "1"));
+    (void) answer(API_DELETE("a"));
+    (void) answer(API_PUT("a", "2"));
+    (void) answer(API_DELETE("a"));
+    flush();
+    for (unreadable.main = 2; unreadable.main <= 5; unreadable.main++) {
+        WATCH("a", .start_revision = unreadable.main, .watch_id = 1);
+        EXPECT("[1@5 created][1@5 canceled ERR_UNREADABLE]");
+    }
 }
 
 TEST(test_watch_creates_are_answered_in_order)
