@@ -142,7 +142,9 @@ static int view_read(struct node_data *data, struct snapshot_job *job, struct er
     job->chunk = err == OK && read ? value_new_chunk(buf_bytes(&chunk)) : NULL;
     buf_release(&chunk);
     err = err == OK ? OK : read_failed(data, err, error);
-    return err == ERR_STATE_DAMAGED ? ERR_UNREADABLE : err;
+    /* Whatever the cause, a client's backup or hash fails alone. */
+    const bool fails_alone = err == ERR_STATE_DAMAGED || (err == ERR_IO && job->view != 0);
+    return fails_alone ? ERR_UNREADABLE : err;
 }
 
 /* The receiver. */
@@ -212,7 +214,7 @@ static int spare_add(struct node_data *data, const struct snapshot_job *job, str
         store_advise(error, store_last_errno(spare->store),
                      err == ERR_NO_SPACE ? "make room for a peer's state next to this "
                                            "node's own and start the node again"
-                                         : REMEDY_DISK);
+                                         : remedy_after_write(err));
     }
     return err;
 }
@@ -263,7 +265,7 @@ static int defragment(struct node_data *data, struct snapshot_job *job, struct e
     if (err_is_fatal(err)) {
         error_add(error, err, "state database %s: cannot defragment: %s: %s", data->state_path,
                   err_text(err), store_last_error(data->state));
-        store_advise(error, store_last_errno(data->state), REMEDY_DISK);
+        store_advise(error, store_last_errno(data->state), remedy_after_write(err));
     }
     return err == ERR_AGAIN ? OK : err == ERR_CORRUPT ? ERR_UNREADABLE : err;
 }

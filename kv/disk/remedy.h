@@ -9,6 +9,8 @@
 #ifndef SYNOD_KV_DISK_REMEDY_H
 #define SYNOD_KV_DISK_REMEDY_H
 
+#include "base/err.h"
+
 #define REMEDY_COPY "restore a copy of its data directory made after it last ran"
 #define REMEDY "give the node a new id with 'synod member replace', or " REMEDY_COPY
 
@@ -36,7 +38,12 @@
 /* For a node that has run out of file descriptors, which is no damage. */
 #define REMEDY_OPEN_FILES "raise the open file limit (ulimit -n, or LimitNOFILE under systemd)"
 
-/* For a node that has stopped after a failed write. */
-#define REMEDY_DISK "repair the disk and start the node again"
+#define REMEDY_SPACE "free space on that file system, then start the node again"
+
+/* Returns the advice for a node that has stopped, because a write has failed with this error. */
+static inline const char *remedy_after_write(int err)
+{
+    return err == ERR_NO_SPACE ? REMEDY_SPACE : "repair the disk and start the node again";
+}
 
 #endif

@@ -545,7 +545,7 @@ static int fail_on(struct replica *r, int err)
 int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entry_list *entries)
 {
     r->ctx.dirty = true;
-    if (!err_is_fatal(err) && load_id == LOAD_LOG_READER) {
+    if (load_id == LOAD_LOG_READER) {
         log_reader_loaded(&r->log_reader, err, entries);
         err = OK;
     } else if (!err_is_fatal(err) && load_id == LOAD_LESSOR) {
@@ -596,8 +596,8 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
     return fail_on(r, err);
 }
 
-/* A call can fail by itself. Applying and watching cannot skip a row, so their fetch stays open. */
-void replica_fetch_failed(struct replica *r, uint64_t fetch_id)
+/* Applying cannot skip a row, so its fetch stays open. */
+bool replica_fetch_failed(struct replica *r, uint64_t fetch_id)
 {
     struct fetch *f = map_get(&r->fetcher.fetches, fetch_id);
     r->ctx.dirty = true;
@@ -605,14 +605,22 @@ void replica_fetch_failed(struct replica *r, uint64_t fetch_id)
         result_queue_fetch_failed(&r->results, f);
     } else if (f->for_page) {
         answer_feeder_fetch_failed(&r->answers, f);
-    } else if (r->disk.read_failed_us == 0) {
-        r->disk.read_failed_us = r->ctx.now_us;
+    } else if (f->reader != NULL) {
+        watch_fetch_failed(f->reader);
+        row_fetcher_free(&r->fetcher, f);
+    } else if (r->fetcher.wanted_by == WANTED_READ) {
+        read_queue_fetch_failed(&r->reads, f);
+    } else {
+        r->fetcher.wanted_by = WANTED_UNREADABLE;
+        r->disk.status.blocked = true;
+        return true;
     }
+    return false;
 }
 
 void replica_flush_failed(struct replica *r)
 {
-    r->disk.flush_failed = true;
+    r->disk.status.blocked = true;
 }
 
 /* A snapshot, an empty state or a reloaded one takes the place of the present state. */
@@ -752,7 +760,8 @@ static void flush(struct replica *r)
     const struct flush_facts facts = {
         .entry_open = applier_entry_open(&r->applier),
         .epoch = r->applier.epoch,
-        .awaited = !list_empty(&r->results.compactions) || view_table_awaits_flush(&r->views),
+        .awaited = r->ctx.stopping || !list_empty(&r->results.compactions) ||
+                   view_table_awaits_flush(&r->views),
     };
     flusher_run(&r->flusher, facts);
 }

@@ -329,7 +329,8 @@ struct stages replica_cancel(struct replica *r, uint64_t call);
 
 /* Completions. */
 void replica_log_stored(struct replica *r, uint64_t write_id); /* this and all before are durable */
-/* Empties `entries`. Errors: fatal ones of the store, ERR_CORRUPT (an entry to apply is gone). */
+/* Empties `entries`. Errors: fatal ones of the store, unless the load was for clients, whose calls
+ * fail instead; ERR_CORRUPT (an entry to apply is gone). */
 MUST_USE int replica_log_loaded(struct replica *r, uint64_t load_id, int err,
                                 struct entry_list *entries);
 void replica_log_trimmed(struct replica *r, struct log_pos pos);
@@ -486,6 +487,7 @@ enum snapshot_wait {
     SNAPSHOT_WAIT_QUORUM, /* it fits only without an old state, which the node may not drop (D11) */
     SNAPSHOT_WAIT_SPACE,  /* it would not fit even then */
     SNAPSHOT_WAIT_SCRUB,  /* the other voters are verifying their states first (D15) */
+    SNAPSHOT_WAIT_VOTERS, /* The memory cannot hold two states, and too few voters are heard. */
 };
 
 /* A voter raises NOSPACE when one of the percentages reaches 100. */
@@ -511,8 +513,9 @@ struct disk_status {
     uint64_t log_wait_us;   /* for so long writes of the log have waited, and none was done */
     uint64_t state_wait_us; /* of a flush, or of a read that applying waits for */
     const char *hangs;      /* which disk does: "log" or "state"; NULL: none */
-    bool refusing;          /* calls get ERR_DISK_HANGS, or with log_deleted ERR_UNREADABLE */
+    bool refusing;          /* Calls get the error of disk_monitor_refusal. */
     bool log_deleted;       /* See replica_log_deleted. */
+    bool blocked;           /* Damage has stopped applying or flushing until a restart. */
     bool may_mend; /* the cluster can do without what is damaged here: the pump ends this life */
 };
 

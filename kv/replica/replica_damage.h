@@ -8,12 +8,14 @@
 #ifndef SYNOD_KV_REPLICA_REPLICA_DAMAGE_H
 #define SYNOD_KV_REPLICA_REPLICA_DAMAGE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct replica;
 
-/* Takes the place of replica_rows_fetched. */
-void replica_fetch_failed(struct replica *r, uint64_t fetch_id);
+/* Takes the place of replica_rows_fetched. Only the calls and watchers that need the rows fail.
+ * Returns true if applying needs them, which blocks the node. */
+bool replica_fetch_failed(struct replica *r, uint64_t fetch_id);
 /* The driver keeps the flush, and calls replica_state_flushed only when the run ends. */
 void replica_flush_failed(struct replica *r);
 /* The log's files are gone, so no write can become durable, and the driver reports none as stored

@@ -11,8 +11,8 @@
 static int admit_as(struct replica *r, uint64_t id, size_t bytes, enum call_room room,
                     bool may_wait, bool serializable)
 {
-    /* Without a log and a quorum, such a read is the last way to save the keys. */
-    const bool rescues = serializable && r->disk.status.log_deleted;
+    /* On a damaged node without a quorum, such a read is the last way to save the keys. */
+    const bool rescues = serializable && disk_monitor_refusal(&r->disk) == ERR_UNREADABLE;
     int disk = r->disk.status.refusing && !rescues ? disk_monitor_refusal(&r->disk) : OK;
     const struct call_admission admission = {
         .id = id,
@@ -43,7 +43,7 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     if (args->session != 0 && ((args->session & SESSION_CLIENT_BIT) == 0 || args->sequence == 0)) {
         return ERR_INVALID; /* sessions without the top bit are those of nodes */
     }
-    if (r->disk.status.log_deleted) {
+    if (r->disk.status.log_deleted || r->disk.status.blocked) {
         return ERR_UNREADABLE;
     }
     int err = admit_request(r, args->call, args->request.size, args->admission, false);

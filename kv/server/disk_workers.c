@@ -6,6 +6,7 @@
  */
 #include "kv/server/disk_workers.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -15,6 +16,7 @@
 #include "base/mem.h"
 #include "kv/datadir/node_evidence.h"
 #include "kv/disk/remedy.h"
+#include "kv/disk/store_guard.h"
 #include "kv/replica/replica_damage.h"
 
 enum {
@@ -80,8 +82,9 @@ struct disk_job {
     struct evidence_owner owner; /* SIZE, SNAPSHOT */
 
     const struct deletion_watch *deletions;
-    bool log_gone;         /* WRITE and TRIM after an error */
+    bool log_gone;         /* WRITE, TRIM and LOAD after an error */
     struct log_look *look; /* SIZE */
+    struct files_check *files; /* SIZE */
 };
 
 static struct disk_job *job_new(enum job_kind kind)
@@ -170,7 +173,8 @@ static void log_done(void *ctx, struct job *base)
             w->context, job->err, "log database in %s: write failed: %s: %s", w->context->dir->path,
             err_text(job->err), logstore_last_error(w->context->dir->data.log));
         error_advise(error, "this node has acknowledged nothing after it");
-        store_advise(error, logstore_last_errno(w->context->dir->data.log), REMEDY_DISK);
+        store_advise(error, logstore_last_errno(w->context->dir->data.log),
+                     remedy_after_write(job->err));
     } else if (job->kind == JOB_WRITE) {
         w->log_queued -= job->write->bytes;
         replica_log_stored(w->context->replica, job->write->id);
@@ -228,11 +232,18 @@ static void state_done(void *ctx, struct job *base)
                         w->context->dir->path, err_text(job->err),
                         store_last_error(w->context->dir->data.state));
         error_advise(error, "nothing is lost: the log has it");
-        store_advise(error, store_last_errno(w->context->dir->data.state), REMEDY_DISK);
+        store_advise(error, store_last_errno(w->context->dir->data.state),
+                     remedy_after_write(job->err));
     }
     metric_observe(&w->state_syncs, &disk_sync_bounds, job->sync_us);
     replica_state_flushed(w->context->replica, job->flush, job->err);
     free(job);
+}
+
+/* Whether a read's error and errno speak of the file. A lack of descriptors or rights does not. */
+static bool is_damage(int err, int number)
+{
+    return err == ERR_CORRUPT || (err == ERR_IO && (number == 0 || number == EIO));
 }
 
 static void read_run(void *state, struct list *jobs)
@@ -250,8 +261,10 @@ static void read_run(void *state, struct list *jobs)
             log_await_memory(data->log, wait_until_us);
             job->err = logstore_read(data->log, load->first, load->last,
                                      u64_min(load->bytes_max, LOAD_BYTES_MAX), &job->entries);
+            job->log_gone = err_is_fatal(job->err) && deletion_watch_log_gone(job->deletions);
         } else {
-            job->err = of_state(node_fetch_rows(data->state, &job->fetch, job->rows));
+            const int err = node_fetch_rows(data->state, &job->fetch, job->rows);
+            job->err = is_damage(err, store_last_errno(data->state)) ? ERR_STATE_DAMAGED : err;
         }
         if (job->err == ERR_STATE_DAMAGED) {
             job->damaged = damaged_key_new(data->state, job->fetch.revisions[job->fetch.count - 1]);
@@ -264,10 +277,49 @@ static void read_run(void *state, struct list *jobs)
     }
 }
 
+/* Ends the run after a read that the node cannot do without. */
+static void stop_for_read(struct disk_workers *w, const struct disk_job *job)
+{
+    const struct datadir *dir = w->context->dir;
+    const bool log = job->kind == JOB_LOAD;
+    store_advise(server_fail(w->context, job->err, "%s database in %s: read failed: %s: %s",
+                             log ? "log" : "state", dir->path, err_text(job->err),
+                             log ? logstore_last_error(dir->data.log)
+                                 : store_last_error(dir->data.state)),
+                 log ? logstore_last_errno(dir->data.log) : store_last_errno(dir->data.state),
+                 REMEDY);
+}
+
+/* A store keeps only the words of its first failure, so one line is enough. */
+static void warn_of_read(struct disk_workers *w, const char *cause, int number)
+{
+    if (!w->read_warned) {
+        struct error error = {0};
+        error_add(&error, ERR_IO, "calls fail, because this node cannot read its files: %s", cause);
+        store_advise(&error, number, "check the disk and the kernel log");
+        DIAG_WARN("%s", error_line(&error).text);
+    }
+    w->read_warned = true;
+}
+
+/* Reports a load whose failure has ended only the calls of clients. */
+static void load_failed(struct disk_workers *w, const struct disk_job *job)
+{
+    struct logstore *log = w->context->dir->data.log;
+    if (!is_damage(job->err, logstore_last_errno(log))) {
+        warn_of_read(w, logstore_last_error(log), logstore_last_errno(log));
+    } else if (!job->log_gone) {
+        scrubber_load_failed(w->scrubber, logstore_last_error(log));
+    }
+}
+
 static void fetch_done(struct disk_workers *w, struct disk_job *job)
 {
-    if (job->err == ERR_STATE_DAMAGED && w->context->error.code == OK) {
-        replica_fetch_failed(w->context->replica, job->fetch.id);
+    if (job->err != OK && w->context->error.code == OK) {
+        const bool blocked = replica_fetch_failed(w->context->replica, job->fetch.id);
+        if (blocked && job->err != ERR_STATE_DAMAGED) {
+            stop_for_read(w, job); /* The files are sound, so a start can go on. */
+        }
     } else if (job->err == OK && w->context->error.code == OK) {
         int err =
             replica_rows_fetched(w->context->replica, job->fetch.id, job->rows, job->fetch.count);
@@ -306,15 +358,9 @@ static void read_done(void *ctx, struct job *base)
     if (job->err == ERR_STATE_DAMAGED) {
         scrubber_job_failed(w->scrubber, "read");
         damaged_keys_log_take(&w->damaged_keys, job->damaged, replica_state(w->context->replica));
-    } else if (err_is_fatal(job->err)) {
-        bool log = job->kind == JOB_LOAD;
-        store_advise(server_fail(w->context, job->err, "%s database in %s: read failed: %s: %s",
-                                 log ? "log" : "state", w->context->dir->path, err_text(job->err),
-                                 log ? logstore_last_error(w->context->dir->data.log)
-                                     : store_last_error(w->context->dir->data.state)),
-                     log ? logstore_last_errno(w->context->dir->data.log)
-                         : store_last_errno(w->context->dir->data.state),
-                     REMEDY);
+    } else if (err_is_fatal(job->err) && job->kind == JOB_FETCH) {
+        struct store *state = w->context->dir->data.state;
+        warn_of_read(w, store_last_error(state), store_last_errno(state));
     }
     if (job->kind == JOB_FETCH) {
         worker_pool_done(&w->reads, job->ticket, job->fetch.count, job->read_us);
@@ -325,7 +371,11 @@ static void read_done(void *ctx, struct job *base)
         }
     } else {
         int err = replica_log_loaded(w->context->replica, job->load.id, job->err, &job->entries);
-        if (err != OK) {
+        if (err_is_fatal(job->err) && err == OK) {
+            load_failed(w, job);
+        } else if (err_is_fatal(job->err)) {
+            stop_for_read(w, job);
+        } else if (err != OK) {
             error_set_default_advice(
                 server_fail(w->context, err, "log database in %s: entries %llu to %llu: %s",
                             w->context->dir->path, (unsigned long long) job->load.first,
@@ -352,6 +402,7 @@ static void measure(const struct node_data *data, struct disk_job *job)
         stat(dir, &top) == 0 && stat(log_path.text, &log) == 0 && top.st_dev != log.st_dev;
     disk->log_free = disk->log_apart ? node_dir_free(log_path.text) : 0;
     disk->evidence = node_evidence_size(dir, &job->owner);
+    files_check_run(job->files, data);
     log_look_run(job->look);
 }
 
@@ -420,6 +471,8 @@ static void snapshot_done(void *ctx, struct job *base)
         replica_disk_measured(w->context->replica, &job->disk);
         w->measure_pending = false;
         note_deletions(w, job->look);
+        scrubber_files_checked(w->scrubber, job->files);
+        free(job->files);
         free(job->look);
     } else if (job->kind == JOB_SCRUB) {
         scrubber_end_step(w->scrubber);
@@ -437,8 +490,11 @@ static void snapshot_done(void *ctx, struct job *base)
         error_set_default_advice(error, job->error->default_advice);
         snapshot_job_free(job->snapshot);
     } else {
-        if (job->snapshot->err == ERR_UNREADABLE) {
+        const bool unreadable = job->snapshot->err == ERR_UNREADABLE;
+        if (unreadable && is_damage(job->error->code, job->error->number)) {
             scrubber_job_failed(w->scrubber, "read");
+        } else if (unreadable) {
+            warn_of_read(w, job->error->cause, job->error->number);
         } else if (job->snapshot->kind == SNAPSHOT_SWITCH) {
             scrubber_state_replaced(w->scrubber);
         } else if (job->snapshot->kind == SNAPSHOT_DEFRAGMENT) {
@@ -491,6 +547,11 @@ void disk_workers_stop(struct disk_workers *w)
     for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
         worker_close(*all[i]);
         *all[i] = NULL;
+    }
+    if (w->deletions != NULL && w->context->error.code == OK) {
+        const struct node_data *data = &w->context->dir->data;
+        files_check_run(&(struct files_check) {.log_missing = w->scrubber->log_deleted}, data);
+        store_flush(data->state);
     }
     deletion_watch_free(w->deletions);
     w->deletions = NULL;
@@ -570,6 +631,8 @@ void disk_workers_measure(struct disk_workers *w, uint64_t now_us)
     const struct datadir *dir = w->context->dir;
     job->look = xcalloc(1, sizeof *job->look);
     job->look->log = (struct returned_log) {dir->path, w->deletions, &dir->data, dir->written};
+    job->files = xcalloc(1, sizeof *job->files);
+    job->files->log_missing = w->scrubber->log_deleted;
     /* A missing log gets no new jobs, so its count of writes is final once its writer is idle. */
     job->look->checks =
         missing_log_check_due(&w->missing_log, now_us) && worker_pending(w->log) == 0;

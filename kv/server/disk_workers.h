@@ -34,6 +34,7 @@ struct disk_workers {
     uint64_t log_lost;    /* The writes to a deleted log hold about this many bytes of memory. */
     bool card_pending;    /* a write of the member file is in flight */
     bool defragmented;    /* A defragmentation has ended since the last flush began. */
+    bool read_warned;     /* The log has said that reads fail for a cause other than damage. */
     bool measure_pending; /* a measurement of the disks is in flight */
     uint64_t measure_due_us;
     uint64_t state_size; /* of the database, as measured last */

@@ -14,12 +14,13 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/disk/remedy.h"
+#include "kv/disk/store_guard.h"
 #include "kv/replica/replica_damage.h"
 #include "proto/refusal.h"
 
 enum { PART_FILES, PART_LOG, PART_STATE, PARTS };
-enum { SECOND_US = 1000 * 1000, SOON_US = 60 * SECOND_US };
 enum { HURRY_BYTES_PER_SECOND = 128 << 20, MISSES_MAX = 3 };
+enum { SECOND_US = 1000 * 1000, SOON_US = 60 * SECOND_US, DOUBT_US = 5 * SECOND_US };
 
 void scrubber_init(struct scrubber *c, struct server_context *context)
 {
@@ -66,6 +67,7 @@ struct scrub_step *scrubber_begin_step(struct scrubber *c, uint64_t now_us)
     c->due_us = UINT64_MAX;
     c->stepping = true;
     c->step.part = c->part;
+    c->step.log_missing = c->log_deleted;
     return &c->step;
 }
 
@@ -117,6 +119,12 @@ static int scrub_files(struct scrub_step *step)
     return err;
 }
 
+void files_check_run(struct files_check *check, const struct node_data *data)
+{
+    check->err[0] = check->log_missing ? OK : logstore_check_files(data->log, &check->error[0]);
+    check->err[1] = store_check_files(data->state, &check->error[1]);
+}
+
 void scrub_step_run(struct scrub_step *step, const struct node_data *data)
 {
     error_clear(&step->error);
@@ -126,6 +134,13 @@ void scrub_step_run(struct scrub_step *step, const struct node_data *data)
                 : step->part == PART_LOG ? logstore_scrub(data->log, &step->bytes, &step->error)
                                          : store_scrub(data->state, &step->bytes, &step->error);
     step->away = step->away || folder_is_away(step, data);
+    if (step->err == ERR_CORRUPT && step->part != PART_FILES) {
+        struct files_check check = {.log_missing = step->log_missing};
+        files_check_run(&check, data);
+        if (check.err[step->part - PART_LOG] == ERR_AGAIN) {
+            step->err = ERR_AGAIN; /* The store has replaced a file, so the pass begins again. */
+        }
+    }
 }
 
 /* ---- The loop */
@@ -137,7 +152,7 @@ static uint8_t damage_of(const struct scrubber *c)
 }
 
 /* Records the damage of the log or the state. An empty `cause` says that there is none. */
-static void note_damage(struct scrubber *c, uint8_t part, const char *cause)
+static void note_damage(struct scrubber *c, const char *finder, uint8_t part, const char *cause)
 {
     char *damage = c->damage[part - PART_LOG];
     if (cause[0] != '\0' && damage[0] == '\0') {
@@ -145,7 +160,7 @@ static void note_damage(struct scrubber *c, uint8_t part, const char *cause)
                    "can do without its data; if 'synod status' keeps showing it, do not restart "
                    "this node, and take a backup at a node whose state is intact: synod snapshot "
                    "save FILE --endpoints THAT_NODE",
-                   part == PART_STATE && c->job_failed ? "this node" : "the scrubber", cause);
+                   finder, cause);
     } else if (cause[0] == '\0' && damage[0] != '\0') {
         DIAG_INFO("the damaged file is no longer in use");
     }
@@ -157,6 +172,27 @@ static void note_damage(struct scrubber *c, uint8_t part, const char *cause)
     replica_disk_damaged(c->context->replica, damage_of(c) | (stays_away ? DAMAGE_LOG : 0));
 }
 
+/* Whether the part has damage that no look at its files disproves. */
+static bool damage_lasts(const struct scrubber *c, uint8_t part)
+{
+    return part == PART_LOG ? c->log_deleted : c->job_failed;
+}
+
+void scrubber_files_checked(struct scrubber *c, const struct files_check *check)
+{
+    for (uint8_t i = 0; i < ARRAY_SIZE(check->err); i++) {
+        const uint8_t part = PART_LOG + i;
+        if (check->err[i] == ERR_CORRUPT && c->damage[i][0] == '\0') {
+            c->files_lost[i] = true;
+            c->doubt_until_us = server_now_us() + DOUBT_US;
+            note_damage(c, "this node", part, check->error[i].cause);
+        } else if (check->err[i] == OK && c->files_lost[i] && !damage_lasts(c, part)) {
+            c->files_lost[i] = false;
+            note_damage(c, "this node", part, "");
+        }
+    }
+}
+
 void scrubber_job_failed(struct scrubber *c, const char *job)
 {
     const struct datadir *dir = c->context->dir;
@@ -165,7 +201,20 @@ void scrubber_job_failed(struct scrubber *c, const char *job)
     error_add(&error, ERR_STATE_DAMAGED, "state database in %s: %s failed: %s", dir->path, job,
               cause[0] != '\0' ? cause : "rows are damaged or missing");
     c->job_failed = true;
-    note_damage(c, PART_STATE, error.cause);
+    note_damage(c, "this node", PART_STATE, error.cause);
+}
+
+void scrubber_load_failed(struct scrubber *c, const char *cause)
+{
+    if ((damage_of(c) & DAMAGE_LOG) != 0) {
+        return;
+    }
+    note_damage(c, "this node", PART_LOG, cause[0] != '\0' ? cause : "entries are missing");
+    c->doubt_until_us = server_now_us() + DOUBT_US;
+    if (!c->stepping) {
+        c->hurries = true;
+        c->due_us = server_now_us();
+    }
 }
 
 void scrubber_log_deleted(struct scrubber *c)
@@ -192,7 +241,7 @@ void scrubber_log_deleted(struct scrubber *c)
 void scrubber_state_replaced(struct scrubber *c)
 {
     c->job_failed = false;
-    note_damage(c, PART_STATE, "");
+    note_damage(c, "this node", PART_STATE, "");
 }
 
 static void end_part(struct scrubber *c)
@@ -205,9 +254,9 @@ static void end_part(struct scrubber *c)
         DIAG_WARN("the scrubber postponed a part to its next round: %s",
                   error_line(&c->step.error).text);
         c->postponed = c->postponed || c->part != PART_FILES;
-    } else if ((c->part == PART_LOG && !c->log_deleted) ||
-               (c->part == PART_STATE && !c->job_failed)) {
-        note_damage(c, c->part, c->step.err == OK ? "" : c->step.error.cause);
+    } else if (c->part != PART_FILES && !damage_lasts(c, c->part) &&
+               !c->files_lost[c->part - PART_LOG]) {
+        note_damage(c, "the scrubber", c->part, c->step.err == OK ? "" : c->step.error.cause);
     }
     c->part = (uint8_t) ((c->part + 1) % PARTS);
 }

@@ -21,11 +21,19 @@ struct scrub_step {
     uint8_t key[REASON_SIZE]; /* DIR/key, as it was at the start */
     size_t key_size;
     uint8_t part;
-    bool away;     /* The part's folder was missing before or after the step. */
-    bool rebuilds; /* the node would rebuild a damaged state, as of the beginning of the round */
+    bool away;        /* The part's folder was missing before or after the step. */
+    bool log_missing; /* See files_check. */
+    bool rebuilds;    /* the node would rebuild a damaged state, as of the beginning of the round */
     int err;
     uint64_t bytes;
     struct error error;
+};
+
+/* What store_check_files says of the log and of the state. */
+struct files_check {
+    bool log_missing; /* The log is left alone, because its files may be on their way back. */
+    int err[2];
+    struct error error[2];
 };
 
 struct scrubber {
@@ -39,11 +47,13 @@ struct scrubber {
     uint8_t part;                /* the part whose turn it is */
     char damage[2][REASON_SIZE]; /* of log and state, as their last passes found it; "": none */
     bool rebuilds;               /* The loop's copy of step.rebuilds. */
-    bool job_failed;  /* A job has met damage in the state, which no clean pass disproves. */
-    bool hurries;     /* A node waits for a round. */
-    uint64_t wanted;  /* What replica_scrub_wanted said when this round began. */
-    bool postponed;   /* This round could not read the log or the state. */
-    bool log_deleted; /* This lasts until the run ends. */
+    bool job_failed;    /* A job has met damage in the state, which no clean pass disproves. */
+    bool hurries;       /* A node waits for a round. */
+    uint64_t wanted;    /* What replica_scrub_wanted said when this round began. */
+    bool postponed;     /* This round could not read the log or the state. */
+    bool log_deleted;   /* This lasts until the run ends. */
+    bool files_lost[2]; /* `damage` stems from a files_check, and only another one withdraws it. */
+    uint64_t doubt_until_us; /* The node does not heal earlier, because a file may come back. */
     struct scrub_step step;
 };
 
@@ -62,8 +72,18 @@ void scrub_step_run(struct scrub_step *step, const struct node_data *data);
 /* Logs the result of the step, tells the replica of damage, and plans the next step. */
 void scrubber_end_step(struct scrubber *c);
 
+/* Looks for lost files, and saves what it can. It runs on the thread of scrub_step_run. */
+void files_check_run(struct files_check *check, const struct node_data *data);
+
+/* Notes lost files as damage, or withdraws that note. */
+void scrubber_files_checked(struct scrubber *c, const struct files_check *check);
+
 /* Notes that a "read" or "write" of the state has met damage, and tells the replica. */
 void scrubber_job_failed(struct scrubber *c, const char *job);
+
+/* Notes that a client's read of the log has met damage. A pass begins at once, and withdraws the
+ * note if it is clean. */
+void scrubber_load_failed(struct scrubber *c, const char *cause);
 
 /* Notes that the log has been deleted, and tells the replica. */
 void scrubber_log_deleted(struct scrubber *c);

@@ -24,6 +24,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/server/heap_trimmer.h"
+#include "kv/disk/remedy.h"
 #include "kv/disk/values/value_handles.h"
 #include "kv/replica/replica_link.h"
 #include "kv/server/server_internal.h"
@@ -93,8 +94,9 @@ static void follow_status(struct server *s)
         disk_workers_save_card(&s->disk);
         disk_workers_scrub(&s->disk, s->context.tick_us);
     }
-    if (status.disk.may_mend && !s->handles->stopping &&
-        !missing_log_awaited(&s->disk.missing_log, s->context.tick_us)) {
+    const bool awaits_files = missing_log_awaited(&s->disk.missing_log, s->context.tick_us) ||
+                              s->context.tick_us < s->scrubber.doubt_until_us;
+    if (status.disk.may_mend && !s->handles->stopping && !awaits_files) {
         scrubber_fail_if_damaged(&s->scrubber);
     }
     if (status.removed) {
@@ -148,7 +150,7 @@ static void configure(struct server *s, const struct configuration *configuratio
     if (err != OK) {
         error_advise(server_fail(&s->context, err, "log database in %s: write failed: %s: %s",
                                  s->dir.path, err_text(err), logstore_last_error(s->dir.data.log)),
-                     "repair the disk and start the node again");
+                     "%s", remedy_after_write(err));
         return;
     }
     if (configuration->begun) {

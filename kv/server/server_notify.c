@@ -17,8 +17,8 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "kv/replica/replica_conditions.h"
 #include "kv/server/server_internal.h"
-#include "proto/refusal.h"
 
 enum { LOOK_MS = 100, WORDS_SIZE = 192, TEXT_SIZE = 512 };
 
@@ -56,28 +56,15 @@ static bool say(struct server *s, const char *text)
     return sent;
 }
 
-static const char *const before_begun[] = {
-    [FORMATION_WAITING] = REFUSAL_WAITING,
-    [FORMATION_LISTENING] = "checking for an existing cluster before bootstrapping a new one",
-    [FORMATION_MEETING] = "waiting for the other members: bootstrap needs all of them",
-};
-
 /* How a serving node does. True: it hears a quorum, and a rolling restart may go on. */
 static bool describe(struct server *s, char words[WORDS_SIZE])
 {
     struct replica_status status;
     replica_status(s->context.replica, &status);
     uint32_t leader = status.consensus.leader;
-    bool heard = status.begun && api_serving(s->api);
-    const char *trouble = !status.begun ? before_begun[replica_phase(s->context.replica)]
-                          : status.disk.log_deleted   ? "the log of this node was deleted"
-                          : status.disk.hangs != NULL ? "the disk of this node hangs"
-                          : status.refusing ? "the state of this node differs from that of another"
-                          : status.snapshot_from != 0 ? "catching up from a snapshot"
-                          : !heard                    ? "waiting for a quorum"
-                          : status.stuck_us != 0      ? "writes are stuck"
-                          : !status.caught_up         ? "catching up"
-                                                      : NULL;
+    const uint32_t conditions = replica_conditions(s->context.replica, &status);
+    bool heard = status.begun && !conditions_have(conditions, CONDITION_NOT_SERVING);
+    const char *trouble = conditions_manager_words(conditions);
     if (trouble != NULL) {
         (void) snprintf(words, WORDS_SIZE, "%s", trouble); /* both fit */
     } else {

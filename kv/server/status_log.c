@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "consensus/member_urls.h"
 #include "kv/disk/remedy.h"
+#include "kv/replica/replica_conditions.h"
 #include "kv/state/auth/auth.h"
 #include "proto/refusal.h"
 
@@ -19,6 +20,16 @@ enum {
     MB = 1000 * 1000,
     CALM_PERCENT = 70,
 };
+
+static bool begins(const struct status_log *l, enum condition condition)
+{
+    return conditions_have(l->conditions & ~l->conditions_before, condition);
+}
+
+static bool ends(const struct status_log *l, enum condition condition)
+{
+    return conditions_have(l->conditions_before & ~l->conditions, condition);
+}
 
 /* ---- Snapshots and states */
 
@@ -138,12 +149,11 @@ static void log_states(struct status_log *l, const struct replica_status *status
                        peer->id, peer->differs);
         }
     }
-    if (status->refusing && !l->refusing) {
+    if (begins(l, CONDITION_STATE_MISMATCH)) {
         log_refusing(status);
-    } else if (!status->refusing && l->refusing) {
+    } else if (ends(l, CONDITION_STATE_MISMATCH)) {
         DIAG_INFO("a majority has confirmed the state of this node: it serves clients again");
     }
-    l->refusing = status->refusing;
 }
 
 /* ---- The leader and the quorum */
@@ -192,15 +202,16 @@ static void log_hand_over(struct status_log *l, const struct replica_status *sta
     l->link_hand_overs = status->link_hand_overs;
 }
 
-static void log_stuck_writes(struct status_log *l, const struct replica_status *status)
+static void log_stuck_writes(const struct status_log *l)
 {
-    bool stuck = status->stuck_us != 0;
-    if (stuck && !l->writes_stuck) {
+    const uint32_t stuck = CONDITION_BIT(CONDITION_STUCK) | CONDITION_BIT(CONDITION_RETRYING);
+    const bool are = (l->conditions & stuck) != 0;
+    const bool were = (l->conditions_before & stuck) != 0;
+    if (are && !were) {
         DIAG_WARN(REFUSAL_STUCK "; run 'synod why'");
-    } else if (!stuck && l->writes_stuck) {
+    } else if (were && !are) {
         DIAG_INFO("writes are no longer stuck");
     }
-    l->writes_stuck = stuck;
 }
 
 /* Says what holds a founder back, apart from the other founders. */
@@ -287,15 +298,16 @@ static void log_alarm(const struct alarm *a)
 
 static void log_hang(struct status_log *l, const struct disk_status *disk)
 {
-    if (disk->hangs != NULL && !l->hangs && !disk->log_deleted) {
+    if (begins(l, CONDITION_BLOCKED)) {
+        DIAG_ERROR("%s; " CONDITION_BLOCKED_ADVICE, condition_status_words(CONDITION_BLOCKED));
+    } else if (begins(l, CONDITION_DISK_HANGS)) {
         DIAG_WARN("the disk of the %s in %s hangs: a job has waited for more than "
                   "timing.disk_stuck_ms; if another voter has a better disk, this node does not "
                   "lead; check the disk and the kernel log",
                   disk->hangs, l->context->dir->path);
-    } else if (disk->hangs == NULL && l->hangs) {
+    } else if (ends(l, CONDITION_DISK_HANGS) && disk->hangs == NULL) {
         DIAG_INFO("the disk is responding again");
     }
-    l->hangs = disk->hangs != NULL;
 }
 
 /* Returns the first thing to try when the data directory's disk is short of space. */
@@ -315,12 +327,14 @@ static void log_catching_up(struct status_log *l, const struct space_status *spa
                   "newer one",
                   dir);
     }
-    if (space->snapshot_wait != l->snapshot_wait && space->snapshot_wait == SNAPSHOT_WAIT_SCRUB) {
+    if (begins(l, CONDITION_AWAITS_VOTERS)) {
+        DIAG_INFO("%s", condition_status_words(CONDITION_AWAITS_VOTERS));
+    } else if (begins(l, CONDITION_AWAITS_SCRUB)) {
         DIAG_INFO("a snapshot fits into memory and %s only without the old state, which this node "
                   "keeps until the other voters have verified theirs",
                   dir);
     } else if (space->snapshot_wait != l->snapshot_wait &&
-               space->snapshot_wait != SNAPSHOT_WAIT_NONE) {
+               conditions_have(l->conditions, CONDITION_LACKS_SPACE)) {
         DIAG_WARN("this node is waiting for a snapshot, for which the disk of %s lacks %" PRIu64 " "
                   "MB; %s%s",
                   dir, (space->snapshot_missing + MB - 1) / MB,
@@ -330,7 +344,7 @@ static void log_catching_up(struct status_log *l, const struct space_status *spa
                       : "",
                   space_advice(l));
     }
-    if (space->declines_vote && !l->declines_vote) {
+    if (begins(l, CONDITION_DECLINES_VOTE)) {
         DIAG_WARN("this node stays an observer while the disk of %s%s has less than its reserve of "
                   "%" PRIu64 " MB free, because a voter would stop the cluster's puts; %s",
                   dir, space->of_log_disk ? "/log" : "", space->disk_reserve / MB,
@@ -338,7 +352,6 @@ static void log_catching_up(struct status_log *l, const struct space_status *spa
     }
     l->states_dropped = space->states_dropped;
     l->snapshot_wait = (uint8_t) space->snapshot_wait;
-    l->declines_vote = space->declines_vote;
 }
 
 static void log_space(struct status_log *l, const struct replica_status *status)
@@ -352,14 +365,12 @@ static void log_space(struct status_log *l, const struct replica_status *status)
                   "the quota",
                   space->quota_percent);
     }
-    if (warning_due(&l->memory_warned, space->memory_percent) ||
-        (space->memory_full && !l->memory_full)) {
+    if (warning_due(&l->memory_warned, space->memory_percent) || begins(l, CONDITION_MEMORY_FULL)) {
         DIAG_WARN("keys, history and leases take %" PRIu64 " %% of the %" PRIu64 " MB of memory "
                   "that this node has for them; at 100 %% a voter stops the cluster's puts; give "
                   "it more memory, or delete keys and run 'synod compact now'",
                   space->memory_percent, space->memory_max / MB);
     }
-    l->memory_full = space->memory_full;
     if (warning_due(&l->disk_warned, space->disk_percent)) {
         bool log = space->of_log_disk;
         DIAG_WARN("the disk of %s%s is filling up: %" PRIu64 " MB are free, and below %" PRIu64
@@ -512,6 +523,8 @@ static void log_open_access(struct status_log *l, const struct replica_status *s
 
 void status_log_update(struct status_log *l, const struct replica_status *status)
 {
+    l->conditions_before = l->conditions;
+    l->conditions = replica_conditions(l->context->replica, status);
     log_snapshots_out(l, status);
     log_snapshot_in(l, status);
     log_snapshot_progress(l, status);
@@ -521,7 +534,7 @@ void status_log_update(struct status_log *l, const struct replica_status *status
     log_open_access(l, status);
     log_configuration(l, &status->consensus);
     log_hand_over(l, status);
-    log_stuck_writes(l, status);
+    log_stuck_writes(l);
     log_leader(l, &status->consensus);
 }
 

@@ -13,14 +13,15 @@ struct status_log {
     uint64_t await_ms;      /* when to log which members are missing, on the loop's clock */
     uint64_t last_at_start; /* the index of the log's last entry when the node started */
     uint64_t ready_ms;      /* The latest time for etcd's "ready"; 0 until the node serves. */
+    uint32_t conditions;    /* What replica_conditions says in this turn. */
 
     /* The status as it was last logged. */
+    uint32_t conditions_before;
     uint32_t configuration;
     uint32_t leader;
     uint64_t epoch;
     uint64_t priority_hand_overs;
     uint64_t link_hand_overs;
-    bool writes_stuck;
     uint32_t snapshot_from;
     uint64_t snapshots;
     uint64_t snapshot_bytes;
@@ -28,12 +29,8 @@ struct status_log {
     uint64_t states_dropped;
     bool unloaded;
     uint32_t alarms_count;
-    bool refusing;
-    bool hangs;
-    bool declines_vote;
     bool quota_warned;
     bool memory_warned;
-    bool memory_full;
     bool disk_warned;
     bool open_warned;
     bool ready;

@@ -113,10 +113,10 @@ static uint64_t credit(const struct why_quorum *q)
            (uint64_t) why_has_begun(q->witness) << 29 | q->heard;
 }
 
-const char *why_error(const Api__StatusResponse *status, const char *beginning)
+const char *why_error(const Api__StatusResponse *status, enum condition condition)
 {
     for (size_t i = 0; i < u64_min(status->n_errors, ERRORS_MAX); i++) {
-        if (refusal_begins(status->errors[i], beginning)) {
+        if (condition_in(status->errors[i]) == condition) {
             return status->errors[i];
         }
     }
@@ -125,7 +125,7 @@ const char *why_error(const Api__StatusResponse *status, const char *beginning)
 
 bool why_memory_full(const Api__StatusResponse *status)
 {
-    return why_error(status, REFUSAL_MEMORY) != NULL;
+    return why_error(status, CONDITION_MEMORY_FULL) != NULL;
 }
 
 struct why_quorum why_quorum(const struct why_views *views)
@@ -137,7 +137,7 @@ struct why_quorum why_quorum(const struct why_views *views)
         if (v->known != NULL) {
             const struct why_quorum q = quorum_at(v);
             best = best.witness == NULL || credit(&q) > credit(&best) ? q : best;
-            stuck += q.heard > q.voters / 2 && why_error(v->status, REFUSAL_STUCK) != NULL;
+            stuck += q.heard > q.voters / 2 && why_error(v->status, CONDITION_STUCK) != NULL;
             const Api__ConfigurationMember *self = why_member(v->known, v->known->node);
             memory_full |= self != NULL && votes(self) && why_memory_full(v->status);
         }
@@ -289,8 +289,9 @@ static void explain_health(struct findings *list, const char *who, const struct 
     for (size_t i = 0; i < u64_min(status->n_errors, ERRORS_MAX); i++) {
         const char *error = status->errors[i];
         const char *alarm = alarm_in(error);
+        const enum condition condition = condition_in(error);
         if ((explained.nospace && alarm != NULL && refusal_begins(alarm, "alarm:NOSPACE")) ||
-            (explained.stuck && refusal_begins(error, REFUSAL_STUCK))) {
+            (explained.stuck && condition == CONDITION_STUCK)) {
             continue;
         }
         if (alarm != NULL) {
@@ -299,29 +300,31 @@ static void explain_health(struct findings *list, const char *who, const struct 
                 "%.60s is active, so the cluster refuses writes; 'synod alarm list' says what to "
                 "do",
                 alarm);
-        } else if (refusal_begins(error, WHY_CATCHING_UP)) {
+        } else if (conditions_have(CONDITIONS_CATCHING_UP, condition)) {
             findings_add(list, FINDING_WARNING, who, "%.300s; wait before you stop another node",
                          error);
-        } else if (refusal_begins(error, REFUSAL_STUCK)) {
+        } else if (condition == CONDITION_STUCK) {
             findings_add(list, FINDING_PROBLEM, who,
                          "%.60s; check the disks, and that large packets pass "
                          "between this node and the others in both directions (MTU)",
                          error);
-        } else if (refusal_begins(error, REFUSAL_LOG_DAMAGED) && view->known->n_members == 1) {
+        } else if (condition == CONDITION_LOG_DAMAGED && view->known->n_members == 1) {
             findings_add(list, FINDING_PROBLEM, who,
                          "%.2000s; this node is the only member and may stop at any time, so take "
                          "a backup, and do not restart it",
                          error);
-        } else if (refusal_begins(error, REFUSAL_LOG_DAMAGED)) {
+        } else if (condition == CONDITION_LOG_DAMAGED) {
             const Api__ConfigurationMember *self = why_member(view->known, view->known->node);
             findings_add(list, FINDING_PROBLEM, who,
                          "%.2000s; this node may stop at any time, so replace its data while the "
                          "others are sound: let it heal, or run 'synod member replace %s'; if "
                          "they are not, take a backup, and do not restart it",
                          error, self == NULL ? "NAME" : why_name(self, list->arena));
-        } else if (refusal_begins(error, "state lost")) {
+        } else if (condition == CONDITION_STATE_LOST) {
             findings_add(list, FINDING_PROBLEM, who, "%.300s; " REMEDY_NO_STATE, error);
-        } else if (strcmp(error, REFUSAL_NO_LEADER) != 0 && strcmp(error, REFUSAL_MEMORY) != 0) {
+        } else if (condition == CONDITION_BLOCKED) {
+            findings_add(list, FINDING_PROBLEM, who, "%.60s; " CONDITION_BLOCKED_ADVICE, error);
+        } else if (condition != CONDITION_NO_LEADER && condition != CONDITION_MEMORY_FULL) {
             findings_add(list, FINDING_PROBLEM, who, "%.2000s; its log says what to do", error);
         }
     }
@@ -721,7 +724,8 @@ Api__WhyResponse *why_explain(const struct why_views *given, struct arena *arena
     for (const struct why_view *v = views->at; v < views->at + views->count; v++) {
         if (v->known != NULL) {
             join_sides(&in, v);
-            in.disk_hangs = in.disk_hangs || why_error(v->status, WHY_DISK_HANGS) != NULL;
+            in.disk_hangs = in.disk_hangs || why_error(v->status, CONDITION_DISK_HANGS) != NULL ||
+                            why_error(v->status, CONDITION_BLOCKED) != NULL;
         }
     }
     /* Members on one machine get along with a mix of addresses, so it is only a warning. */

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "kv/why/findings.h"
+#include "proto/condition.h"
 
 struct Api__ConfigurationMember;
 struct Api__ConfigurationResponse;
@@ -23,10 +24,6 @@ enum { WHY_VIEWS_MAX = 32, WHY_NEARLY_FULL_PERCENT = 80 };
 #define WHY_MEMORY_ADVICE                                                                          \
     "give the node more memory, or delete keys with 'synod del KEY --prefix --in-parts' and then " \
     "run 'synod compact now'"
-
-/* How two errors of a Status response begin. */
-#define WHY_DISK_HANGS "the disk of the "
-#define WHY_CATCHING_UP "catching up"
 
 /* What one node has answered; borrowed. */
 struct why_view {
@@ -79,8 +76,8 @@ const struct why_view *why_view_of(const struct why_views *views, uint32_t id);
 /* Returns the member's name, or its id if it has none, from the arena. */
 const char *why_name(const struct Api__ConfigurationMember *m, struct arena *arena);
 
-/* Returns the first of the node's errors that begins with these words, or NULL. */
-const char *why_error(const struct Api__StatusResponse *status, const char *beginning);
+/* Returns the node's error for this condition, or NULL. */
+const char *why_error(const struct Api__StatusResponse *status, enum condition condition);
 
 /* The member with this id among those that a node knows; NULL: there is none. */
 const struct Api__ConfigurationMember *why_member(const struct Api__ConfigurationResponse *known,

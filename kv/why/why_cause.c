@@ -10,7 +10,6 @@
 #include "base/text/text.h"
 #include "consensus/consensus.h"
 #include "proto/live.pb-c.h"
-#include "proto/refusal.h"
 
 struct group {
     const Api__ConfigurationMember *at[NODES_MAX];
@@ -70,7 +69,7 @@ static void sort_voters(struct scene *s)
         voters++;
         if (!linked(own, m, theirs)) {
             s->missing.at[s->missing.count++] = m;
-        } else if (theirs != NULL && why_error(theirs->status, WHY_DISK_HANGS) != NULL) {
+        } else if (theirs != NULL && why_error(theirs->status, CONDITION_DISK_HANGS) != NULL) {
             s->hung.at[s->hung.count++] = m;
         }
     }
@@ -97,7 +96,8 @@ static const char *tell_missing(const struct scene *s)
 
 static const char *tell_own_trouble(const struct scene *s)
 {
-    static const char *const troubles[] = {WHY_DISK_HANGS, "a snapshot needs", "state lost"};
+    static const enum condition troubles[] = {CONDITION_BLOCKED, CONDITION_DISK_HANGS,
+                                              CONDITION_LACKS_SPACE, CONDITION_STATE_LOST};
     const Api__StatusResponse *status = s->views->at->status;
     for (size_t i = 0; i < ARRAY_SIZE(troubles); i++) {
         const char *error = why_error(status, troubles[i]);
@@ -105,8 +105,12 @@ static const char *tell_own_trouble(const struct scene *s)
             return text_in(s->arena, "at %s, %.300s", s->who, error);
         }
     }
-    const char *progress = why_error(status, WHY_CATCHING_UP);
-    return progress == NULL ? NULL : text_in(s->arena, "%s is %.300s", s->who, progress);
+    for (size_t i = 0; i < status->n_errors; i++) {
+        if (conditions_have(CONDITIONS_CATCHING_UP, condition_in(status->errors[i]))) {
+            return text_in(s->arena, "%s is %.300s", s->who, status->errors[i]);
+        }
+    }
+    return NULL;
 }
 
 /* Explains a failure at a node that is sound itself, and in touch with a quorum. */
@@ -124,9 +128,9 @@ static const char *tell_others(const struct scene *s, const Api__ConfigurationMe
                        why_name(q.leader, s->arena));
     }
     if (q.serves && !self->ready) {
-        return text_in(s->arena, "%s is " WHY_CATCHING_UP, s->who);
+        return text_in(s->arena, "%s is catching up", s->who);
     }
-    const char *stuck = why_error(s->views->at->status, REFUSAL_STUCK);
+    const char *stuck = why_error(s->views->at->status, CONDITION_STUCK);
     return stuck == NULL ? NULL : text_in(s->arena, "at %s, %.60s", s->who, stuck);
 }
 

@@ -378,7 +378,7 @@ static void fetch_done(struct sim *sim, struct node *n, struct replica_fetch *f)
 {
     if (sim_rot_fails_job(sim, n, 20)) {
         n->fetches--;
-        replica_fetch_failed(n->replica, f->id);
+        (void) replica_fetch_failed(n->replica, f->id);
         sim_node_leave(sim, n);
         return;
     }

@@ -155,6 +155,10 @@ static void deliver(struct sim *sim, const struct sim_stream *s, const struct wa
     to->canceled = from->canceled;
     to->fragment = from->fragment;
     to->compact_revision = from->compact_revision;
+    if (from->refusal == ERR_UNREADABLE && !s->node->rot.job_failed) {
+        run_fail(sim->run, "K5", "node %u cancels a watcher for damage that no read has met",
+                 s->node->number);
+    }
     run_watched(sim->run, (uint32_t) (s - sim->streams), to, from->refusal);
 }
 

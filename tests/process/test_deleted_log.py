@@ -248,10 +248,11 @@ def test_a_log_is_not_reopened_beside_a_state_that_ends_before_it():
         state = Path(c[1].data_dir, "state")
         file = newest_file_in(state)
         contents = file.read_bytes()
-        file.write_bytes(b"")
+        os.truncate(file, 8)  # The node would save the rows of an empty file.
         move_files(away, Path(c[1].data_dir, "log"))
         assert_keeps_refusing(c, "state is older than the log", "v")
-        file.write_bytes(contents)
+        with open(file, "r+b") as f:
+            f.write(contents)
         assert_serves_again(c, "v")
 
 

@@ -27,7 +27,7 @@ def fill(c, repeats=20000):
         c.put(f"k{i:02}\n", value(i, repeats))
     wait_for(lambda: c.cli("hash").returncode == OK, "the values to be on all disks")
     wait_for(lambda: c[1].metric("synod_log_first_index") > 4, "the trim")
-    c[1].stop()
+    c[1].kill()  # A clean stop would leave the write-ahead files empty.
 
 
 def contents(node, pattern):
@@ -107,9 +107,12 @@ def test_a_read_without_file_descriptors_advises_raising_the_limit():
         connection = http.client.HTTPConnection(c[1].endpoint, timeout=PATIENCE)
         connection.request("GET", "/version")
         connection.getresponse().read()
-        resource.prlimit(c[1].pid, resource.RLIMIT_NOFILE, (10, 10))  # The event loop holds the lower ones.
+        limits = resource.prlimit(c[1].pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(c[1].pid, resource.RLIMIT_NOFILE, (10, limits[1]))  # The event loop holds the lower ones.
         connection.request("POST", "/v3/kv/range", json.dumps({"key": base64.b64encode(b"k00\n").decode()}))
-        assert c[1].wait() == LOCAL
+        assert connection.getresponse().status == 503
         connection.close()
-        last = c[1].log().splitlines()[-1]
-        assert "ulimit -n" in last and "member replace" not in last, last
+        c[1].says("ulimit -n")
+        resource.prlimit(c[1].pid, resource.RLIMIT_NOFILE, limits)
+        assert c.get("k00\n")
+        assert "member replace" not in c[1].log() and "has found damage" not in c[1].log()

@@ -7,6 +7,7 @@
 #include "base/text/text.h"
 #include "kv/api/api_call.h"
 #include "kv/replica/replica_internal.h"
+#include "proto/condition.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"
 #include "tests/support/test_api.h"
@@ -21,6 +22,9 @@ enum trouble {
     STUCK = 1 << 6,
     RETRYING = 1 << 7,
     LEADERLESS = 1 << 8,
+    BLOCKED = 1 << 9,
+    VOTERS = 1 << 10,
+    SCRUB = 1 << 11,
 };
 
 #define NO_SPACE "this node needs a snapshot, and its disk lacks the space"
@@ -42,6 +46,12 @@ static const struct {
     {SPACE | LOST, NO_SPACE, "[a snapshot needs 5 MB more disk space]"},
     {SPACE_OR_QUORUM, NO_SPACE,
      "[a snapshot needs 5 MB more disk space, or a quorum of other voters with a newer state]"},
+    {BLOCKED | HANGS, "damage in its state blocks this node",
+     "[damage in its state blocks this node]"},
+    {VOTERS, "this node needs a snapshot, lacks the memory for two states, and waits for voters",
+     "[catching up: two states do not fit into memory, so it waits for the other voters]"},
+    {SCRUB, "this node needs a snapshot, and the other voters verify their states first",
+     "[catching up: the other voters verify their states first]"},
     {LOST, NO_STATE, "[state lost: waiting for a peer that has one]"},
     {STUCK, "writes are stuck", "[writes are stuck (9 s)]"},
     {STUCK | RETRYING, "writes are stuck",
@@ -64,6 +74,7 @@ static void cause(uint32_t troubles)
     r->ctx.caught_up = true;
     r->ctx.stateless = (troubles & LOST) != 0;
     r->disk.status.log_deleted = (troubles & DELETED) != 0;
+    r->disk.status.blocked = (troubles & BLOCKED) != 0;
     r->disk.status.hangs = (troubles & HANGS) != 0 ? "log" : NULL;
     r->disk.status.log_wait_us = 3000000;
     r->monitor.stuck_us = (troubles & STUCK) != 0 ? 9000000 : 0;
@@ -73,6 +84,10 @@ static void cause(uint32_t troubles)
         r->reclaimer.wait = SNAPSHOT_WAIT_SPACE;
     } else if ((troubles & SPACE_OR_QUORUM) != 0) {
         r->reclaimer.wait = SNAPSHOT_WAIT_QUORUM;
+    } else if ((troubles & VOTERS) != 0) {
+        r->reclaimer.wait = SNAPSHOT_WAIT_VOTERS;
+    } else if ((troubles & SCRUB) != 0) {
+        r->reclaimer.wait = SNAPSHOT_WAIT_SCRUB;
     }
     if ((troubles & SNAPSHOT) != 0) {
         r->receiver.install.stage = INSTALL_IDLE + 1;
@@ -107,5 +122,44 @@ TEST(test_conditions_keep_their_released_words)
         assert_non_null(strstr(front_http("/readyz", NULL), probe));
         assert_non_null(strstr(front_http("/livez", NULL), "HTTP/1.1 200"));
         front_end();
+    }
+}
+
+TEST(test_conditions_all_have_words_and_are_read_back)
+{
+    for (enum condition c = 0; c < CONDITIONS; c++) {
+        const char *status = condition_status_words(c);
+        assert_true(status != NULL || conditions_manager_words(CONDITION_BIT(c)) != NULL);
+        if (status != NULL) {
+            assert_int_equal(condition_in(status), c);
+            /* The tools of older releases go by this beginning. */
+            assert_int_equal(strstr(status, "catching up") == status,
+                             conditions_have(CONDITIONS_CATCHING_UP, c));
+        }
+    }
+    assert_int_equal(condition_in("memberID:1 alarm:NOSPACE"), CONDITIONS);
+}
+
+TEST(test_conditions_service_manager_hears_the_cause_before_its_symptoms)
+{
+    static const struct {
+        enum condition condition;
+        const char *words;
+    } rising[] = {
+        {CONDITION_STATE_LOST, NO_STATE},
+        {CONDITION_BEHIND, "catching up"},
+        {CONDITION_STUCK, "writes are stuck"},
+        {CONDITION_NOT_SERVING, "waiting for a quorum"},
+        {CONDITION_SNAPSHOT, "catching up from a snapshot"},
+        {CONDITION_STATE_MISMATCH, "the state of this node differs from that of another"},
+        {CONDITION_DISK_HANGS, "the disk of this node hangs"},
+        {CONDITION_LOG_DELETED, "the log of this node was deleted"},
+        {CONDITION_AWAITS_MEMBERS, "waiting for the other members: bootstrap needs all of them"},
+    };
+    uint32_t set = CONDITION_BIT(CONDITION_MEMORY_FULL);
+    assert_null(conditions_manager_words(set));
+    for (size_t i = 0; i < ARRAY_SIZE(rising); i++) {
+        set |= CONDITION_BIT(rising[i].condition);
+        assert_string_equal(conditions_manager_words(set), rising[i].words);
     }
 }

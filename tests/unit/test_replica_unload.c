@@ -94,6 +94,17 @@ static void expect_old_state(void)
     assert_non_null(strstr(node_answer(GET_CALL), "old"));
 }
 
+TEST(test_replica_unload_wait_for_voters_is_not_called_a_scrub)
+{
+    start();
+    flush();
+    for (int i = 0; i < ROUNDS_MAX && node_status().space.snapshot_wait == SNAPSHOT_WAIT_NONE;
+         i++) {
+        gossip_round();
+    }
+    assert_int_equal(node_status().space.snapshot_wait, SNAPSHOT_WAIT_VOTERS);
+}
+
 TEST(test_replica_unload_waits_for_the_first_rows)
 {
     start();

@@ -4,64 +4,25 @@
 #include <string.h>
 
 #include "kv/api/api_call.h"
+#include "kv/replica/replica_conditions.h"
 #include "proto/health.pb-c.h"
-#include "proto/refusal.h"
 
-static bool serving(const struct replica *r)
+static uint32_t conditions_now(const struct replica *r)
 {
     struct replica_status status;
-    const struct consensus_status *c = &status.consensus;
-    struct membership voters;
-    bool leads = false; /* who proposes is there; it need not have noticed that it is gone */
-
     replica_status(r, &status);
-    configuration_voters(replica_members(r), &voters);
-    uint32_t present = membership_rank(&voters, c->self) >= 0;
-    for (uint32_t i = 0; i < status.peers_count; i++) {
-        present += status.peers[i].present && status.peers[i].voter;
-        leads = leads || (status.peers[i].present && status.peers[i].id == c->proposer);
-    }
-    return !status.refusing && !status.disk.refusing &&
-           (c->proposer == c->self || c->changing ? present > voters.count / 2 : leads);
+    return replica_conditions(r, &status);
 }
 
 const char *api_replica_unhealthy(const struct replica *r, bool learner)
 {
-    struct replica_status status;
-    replica_status(r, &status);
-    if (replica_phase(r) == FORMATION_WAITING) {
-        return REFUSAL_WAITING;
-    }
-    if (status.disk.log_deleted) {
-        return "the log of this node was deleted";
-    }
-    if (status.disk.hangs != NULL) {
-        return "the disk of this node hangs";
-    }
-    if (status.snapshot_from != 0) {
-        return "this node is catching up by a snapshot";
-    }
-    if (status.space.snapshot_wait != SNAPSHOT_WAIT_NONE) {
-        return "this node needs a snapshot, and its disk lacks the space";
-    }
-    if (status.stateless) {
-        return "this node has lost its state, and waits for a peer that has one";
-    }
-    if (learner) {
-        return "this node is a learner";
-    }
-    if (configuration_member(replica_members(r), status.consensus.self) == NULL) {
-        return "this node was removed from the cluster";
-    }
-    if (!serving(r)) {
-        return "RAFT NO LEADER"; /* etcd's words, in every engine */
-    }
-    return status.stuck_us != 0 ? REFUSAL_STUCK : NULL;
+    const uint32_t own = learner ? CONDITION_BIT(CONDITION_LEARNER) : 0;
+    return conditions_probe_words(conditions_now(r) | own);
 }
 
 bool api_serving(const struct api *a)
 {
-    return serving(api_replica(a));
+    return !conditions_have(conditions_now(api_replica(a)), CONDITION_NOT_SERVING);
 }
 
 const char *api_unhealthy(const struct api *a)

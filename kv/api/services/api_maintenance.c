@@ -7,8 +7,8 @@
 #include "base/text/text.h"
 #include "base/version.h"
 #include "kv/api/api_call.h"
+#include "kv/replica/replica_conditions.h"
 #include "proto/pb.h"
-#include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 
 /* As etcd prints it: what is zero is left out. */
@@ -21,52 +21,59 @@ static char *alarm_text(struct arena *arena, const struct alarm *alarm)
                    type != NULL ? type->name : text_in(arena, "%" PRId32, alarm->type));
 }
 
+/* Returns the condition's words with its figures. */
+static char *error_text(struct arena *arena, enum condition condition,
+                        const struct replica_status *status)
+{
+    enum { MILLION = 1000 * 1000 };
+    const char *words = condition_status_words(condition);
+    const struct disk_status *disk = &status->disk;
+    switch (condition) {
+    case CONDITION_DISK_HANGS:
+        return text_in(arena, "%s%s hangs (%" PRIu64 " s)", words, disk->hangs,
+                       u64_max(disk->log_wait_us, disk->state_wait_us) / MILLION);
+    case CONDITION_STUCK:
+        return text_in(arena, "%s (%" PRIu64 " s)", words, status->stuck_us / MILLION);
+    case CONDITION_SNAPSHOT:
+        return text_in(arena, "%s%" PRIu64 " MB of a snapshot from node %u", words,
+                       status->snapshot_bytes / MILLION, status->snapshot_from);
+    case CONDITION_LACKS_SPACE:
+        return text_in(arena, "%s%" PRIu64 " MB more disk space%s", words,
+                       (status->space.snapshot_missing + MILLION - 1) / MILLION,
+                       status->space.snapshot_wait == SNAPSHOT_WAIT_QUORUM
+                           ? ", or a quorum of other voters with a newer state"
+                           : "");
+    default:
+        return PB_TEXT(words);
+    }
+}
+
+static void add_conditions(struct api *a, uint32_t set, const struct replica_status *status,
+                           Api__StatusResponse *response)
+{
+    for (enum condition c = 0; c < CONDITIONS; c++) {
+        if (conditions_have(set, c) && condition_status_words(c) != NULL) {
+            response->errors[response->n_errors++] = error_text(api_arena(a), c, status);
+        }
+    }
+}
+
+/* etcd's own error comes first, and then what holds up the writes. */
 static void add_errors(struct api *a, const struct replica_status *status, const char *damage,
                        Api__StatusResponse *response)
 {
-    const struct consensus_status *c = &status->consensus;
-    char **errors = arena_alloc(api_arena(a), (7 + status->alarms_count) * sizeof *errors);
+    const uint32_t set = replica_conditions(api_replica(a), status);
+    const uint32_t first = CONDITION_BIT(CONDITION_NO_LEADER);
+    const uint32_t second = CONDITION_BIT(CONDITION_DISK_HANGS) | CONDITION_BIT(CONDITION_STUCK) |
+                            CONDITION_BIT(CONDITION_RETRYING);
+    char **errors = arena_alloc(api_arena(a), (CONDITIONS + status->alarms_count) * sizeof *errors);
     response->errors = errors;
-    if (c->leader == 0 && engine_has_leader(engine_by_id(c->engine)) && !c->changing) {
-        errors[response->n_errors++] = REFUSAL_NO_LEADER;
-    }
-    if (status->disk.hangs != NULL && !status->disk.log_deleted) {
-        uint64_t us = u64_max(status->disk.log_wait_us, status->disk.state_wait_us);
-        errors[response->n_errors++] =
-            text_in(api_arena(a), "the disk of the %s hangs (%" PRIu64 " s)", status->disk.hangs,
-                    us / 1000000);
-    }
-    if (status->reconnected) {
-        errors[response->n_errors++] = "catching up: retrying the writes that waited for a quorum";
-    } else if (status->stuck_us != 0) {
-        errors[response->n_errors++] =
-            text_in(api_arena(a), REFUSAL_STUCK " (%" PRIu64 " s)", status->stuck_us / 1000000);
-    }
+    add_conditions(a, set & first, status, response);
+    add_conditions(a, set & second, status, response);
     if (damage != NULL) {
         errors[response->n_errors++] = PB_TEXT(damage);
     }
-    if (status->snapshot_from != 0) {
-        errors[response->n_errors++] =
-            text_in(api_arena(a), "catching up: %" PRIu64 " MB of a snapshot from node %u",
-                    status->snapshot_bytes / 1000000, status->snapshot_from);
-    } else if (status->space.snapshot_wait == SNAPSHOT_WAIT_SCRUB) {
-        errors[response->n_errors++] = "catching up: the other voters verify their states first";
-    } else if (status->space.snapshot_wait != SNAPSHOT_WAIT_NONE) {
-        errors[response->n_errors++] =
-            text_in(api_arena(a), "a snapshot needs %" PRIu64 " MB more disk space%s",
-                    (status->space.snapshot_missing + 999999) / 1000000,
-                    status->space.snapshot_wait == SNAPSHOT_WAIT_QUORUM
-                        ? ", or a quorum of other voters with a newer state"
-                        : "");
-    } else if (status->stateless) {
-        errors[response->n_errors++] = "state lost: waiting for a peer that has one";
-    }
-    if (status->space.memory_full) {
-        errors[response->n_errors++] = REFUSAL_MEMORY;
-    }
-    if (status->space.declines_vote) {
-        errors[response->n_errors++] = "too little disk space to become a voter";
-    }
+    add_conditions(a, set & ~(first | second), status, response);
     for (uint32_t i = 0; i < status->alarms_count; i++) {
         errors[response->n_errors++] = alarm_text(api_arena(a), &status->alarms[i]);
     }

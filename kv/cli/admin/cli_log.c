@@ -80,6 +80,19 @@ static const char *remark_of(const struct cli_node_status *row, const struct why
     return strcmp(row->status->synod_role, "leader") == 0 ? "leader" : NULL;
 }
 
+/* A call for the log of such a member would only wait. */
+static bool lacks_state(const Api__StatusResponse *status)
+{
+    const uint32_t needs_snapshot = CONDITIONS_CATCHING_UP | CONDITION_BIT(CONDITION_STATE_LOST) |
+                                    CONDITION_BIT(CONDITION_LACKS_SPACE);
+    for (size_t i = 0; i < status->n_errors; i++) {
+        if (conditions_have(needs_snapshot, condition_in(status->errors[i]))) {
+            return status->raftappliedindex == 0;
+        }
+    }
+    return false;
+}
+
 static void add_member(struct query *q, const struct cli_node_status *rows,
                        const struct why_quorum *cluster, const Api__ConfigurationMember *m)
 {
@@ -99,6 +112,8 @@ static void add_member(struct query *q, const struct cli_node_status *rows,
         give_up(q, i, "unreachable", rows[endpoint].error);
     } else if (status->header->member_id != m->id || status->header->cluster_id != cluster_id) {
         give_up(q, i, "unreachable", "another node responds at its address");
+    } else if (lacks_state(status)) {
+        give_up(q, i, "no state", "it shows no log before it has a state, which holds the users");
     } else {
         q->grid.columns[i].remark = remark_of(&rows[endpoint], cluster);
     }

@@ -284,7 +284,7 @@ static const char *role_of(const struct Api__StatusResponse *s)
 static const char *describe_errors(struct cli *cli, const struct Api__StatusResponse *s)
 {
     const char *text = cli_join(cli, (const char *const *) s->errors, s->n_errors, "; ");
-    if (strcmp(s->synod_engine, "paxos") == 0 && refusal_begins(text, REFUSAL_NO_LEADER)) {
+    if (strcmp(s->synod_engine, "paxos") == 0 && condition_in(text) == CONDITION_NO_LEADER) {
         text = cli_format(cli, "no quorum%s", text + strlen(REFUSAL_NO_LEADER));
     }
     const struct {

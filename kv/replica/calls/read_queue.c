@@ -242,9 +242,21 @@ static void fetch_wanted(struct read_queue *q)
     row_fetcher_want(q->fetcher, WANTED_READ);
 }
 
+void read_queue_fetch_failed(struct read_queue *q, struct fetch *f)
+{
+    ASSERT(q->fetcher->wanted_by == WANTED_READ);
+    q->fetcher->wanted_by = WANTED_NONE;
+    row_fetcher_free(q->fetcher, f);
+    struct list_node *first = list_first(&q->ready);
+    if (first != NULL) {
+        call_table_reply(q->calls, list_entry(first, struct call, node), ERR_UNREADABLE, NULL);
+    }
+}
+
 static bool may_evaluate(const struct read_queue *q)
 {
-    return q->fetcher->wanted_by == WANTED_NONE && !state_check_waits(q->check) &&
+    const enum wanted_by by = q->fetcher->wanted_by;
+    return (by == WANTED_NONE || by == WANTED_UNREADABLE) && !state_check_waits(q->check) &&
            !context_switching(q->ctx) &&
            q->results->rows_waiting <= ROWS_WAITING * q->ctx->options.fetch_rows_max;
 }
@@ -308,7 +320,9 @@ int read_queue_run(struct read_queue *q)
         }
         q->budget = q->paused ? 0 : q->budget; /* the commands that have waited come next */
         q->paused = false;
-        if (err == ERR_AGAIN) {
+        if (err == ERR_AGAIN && q->fetcher->wanted_by == WANTED_UNREADABLE) {
+            err = ERR_UNREADABLE;
+        } else if (err == ERR_AGAIN) {
             fetch_wanted(q); /* the read is repeated with the rows */
             break;
         }

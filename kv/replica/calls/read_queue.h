@@ -92,4 +92,7 @@ static inline uint64_t read_queue_deadline(const struct read_queue *q)
     return list_empty(&q->waiting) ? UINT64_MAX : q->retry_us;
 }
 
+/* The rows that the first ready read wanted are unreadable. This fails it, and frees the fetch. */
+void read_queue_fetch_failed(struct read_queue *q, struct fetch *f);
+
 #endif

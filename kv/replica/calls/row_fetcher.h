@@ -27,8 +27,9 @@ struct fetch {
     bool for_page;               /* it was started for a feed, which may have ended since */
 };
 
-/* Who has made the state machine ask for rows. */
-enum wanted_by { WANTED_NONE, WANTED_APPLY, WANTED_READ };
+/* Who has made the state machine ask for rows. WANTED_UNREADABLE means that applying waits for rows
+ * that will never come, so reads go on without it. */
+enum wanted_by { WANTED_NONE, WANTED_APPLY, WANTED_READ, WANTED_UNREADABLE };
 
 struct row_fetcher {
     struct context *ctx;

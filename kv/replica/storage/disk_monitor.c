@@ -28,7 +28,7 @@ static uint64_t tombstones_us(const struct state *state)
 
 int disk_monitor_refusal(const struct disk_monitor *d)
 {
-    return d->status.log_deleted ? ERR_UNREADABLE : ERR_DISK_HANGS;
+    return d->status.log_deleted || d->status.blocked ? ERR_UNREADABLE : ERR_DISK_HANGS;
 }
 
 static void watch_waits(struct disk_monitor *d)
@@ -36,8 +36,7 @@ static void watch_waits(struct disk_monitor *d)
     struct context *ctx = d->ctx;
     const struct flusher *flusher = d->flusher;
     uint64_t stuck_us = ctx->options.consensus.disk_stuck_us;
-    uint64_t read_us =
-        d->read_failed_us != 0 ? ctx->now_us - d->read_failed_us : applier_read_wait_us(d->applier);
+    uint64_t read_us = applier_read_wait_us(d->applier);
     uint64_t flush_us = flusher->flushing ? ctx->now_us - flusher->since_us : 0;
     uint64_t state_us = u64_max(read_us, flush_us - u64_min(flush_us, tombstones_us(ctx->state)));
     /* A process that was paused has not yet seen what the disk has done meanwhile. */
@@ -62,7 +61,8 @@ static void watch_waits(struct disk_monitor *d)
                                       .state_wait_us = state_us,
                                       .hangs = hangs ? disk : NULL,
                                       .refusing = refusing,
-                                      .log_deleted = d->status.log_deleted};
+                                      .log_deleted = d->status.log_deleted,
+                                      .blocked = d->status.blocked};
 }
 
 /* Whether the peers can replace what is damaged here. A node that gives up its log loses its vote,
@@ -110,10 +110,6 @@ static bool may_rebuild(struct disk_monitor *d)
         return false;
     }
     const struct peer *self = members_peer(d->members, ctx->self);
-    const bool blocked = d->read_failed_us != 0 || d->flush_failed;
-    if (blocked && d->members->count == 1) {
-        return true; /* The next start replays the log, or leaves the state and names the cause. */
-    }
     if (d->damage == DAMAGE_STATE && log_trimmed(ctx->log).index == 0 &&
         d->trimmer->in_flight == 0) {
         return self != NULL && verifier_ask_self(d->verifier, self); /* The log is the source. */
@@ -122,7 +118,7 @@ static bool may_rebuild(struct disk_monitor *d)
         return false;
     }
     verifier_ask(d->verifier);
-    return blocked || replaceable(d, true);
+    return d->status.blocked || replaceable(d, true);
 }
 
 void disk_monitor_tick(struct disk_monitor *d)

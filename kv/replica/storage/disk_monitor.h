@@ -25,10 +25,6 @@ struct disk_monitor {
     bool suspect;       /* a job was already too old in the last round of gossip */
     uint8_t damage;     /* bits of enum disk_damage */
     uint64_t damage_us; /* when `damage` last changed */
-
-    /* Damage has stopped a job that the node cannot do without. Only a restart clears these. */
-    uint64_t read_failed_us; /* When a read for applying or watching failed, or 0. */
-    bool flush_failed;
 };
 
 /* Updates `status` and context.degraded, and fails the open calls when the node begins to refuse.
@@ -37,8 +33,8 @@ void disk_monitor_tick(struct disk_monitor *d);
 /* Implements replica_disk_damaged. */
 void disk_monitor_damaged(struct disk_monitor *d, uint8_t damage);
 
-/* Returns the error for calls while status.refusing. Writes to a deleted log never end either, but
- * the disk is not to blame. */
+/* Returns the error for calls while status.refusing. Jobs on deleted or damaged files never end
+ * either, but the disk is not to blame. */
 int disk_monitor_refusal(const struct disk_monitor *d);
 
 #endif

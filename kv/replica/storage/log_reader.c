@@ -99,8 +99,12 @@ void log_reader_loaded(struct log_reader *l, int err, struct entry_list *entries
     entry_list_release(&l->loaded);
     l->loaded = *entries;
     *entries = (struct entry_list) {0};
-    /* After a trim, each client learns from its next read whether that concerns it. */
-    err = err == OK && l->loaded.count == 0 ? ERR_COMPACTED : OK;
+    if (err_is_fatal(err)) {
+        err = ERR_UNREADABLE;
+    } else {
+        /* After a trim, each client learns from its next read whether that concerns it. */
+        err = err == OK && l->loaded.count == 0 ? ERR_COMPACTED : OK;
+    }
     for (struct list_node *node; (node = list_first(&l->waiting)) != NULL;) {
         call_table_reply(l->calls, list_entry(node, struct call, node), err, NULL);
     }

@@ -106,7 +106,8 @@ static enum snapshot_plan plan_memory(struct reclaimer *c, const struct peer *se
         return reclaimer_may_unload_state(c) ? PLAN_UNLOAD_STATE : PLAN_WAIT;
     }
     if (!reclaimer_may_drop_state(c)) {
-        c->wait = SNAPSHOT_WAIT_SCRUB;
+        const bool asked = ask_to_drop_state(c) == SNAPSHOT_WAIT_SCRUB;
+        c->wait = asked ? SNAPSHOT_WAIT_SCRUB : SNAPSHOT_WAIT_VOTERS;
         return PLAN_WAIT;
     }
     context_mark(c->ctx, MARK_MEMORY_STATE_DROPPED);

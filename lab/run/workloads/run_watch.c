@@ -73,7 +73,9 @@ static void watched(struct workload *all, uint32_t stream, const Api__WatchRespo
     for (uint32_t i = 0; i < STREAM_WATCHERS; i++) {
         struct run_watcher *w = &s->watchers[i];
         if (to_all ? w->state == WATCHER_CREATED : w->state >= WATCHER_ASKED && w->id == id) {
-            judge(r, s, w, response, refusal);
+            if (refusal != ERR_UNREADABLE) { /* Only the world can judge damage. */
+                judge(r, s, w, response, refusal);
+            }
             w->cancels = w->cancels || refusal != OK;
             run_watcher_take(r, w, response);
             expected = true;
