@@ -42,7 +42,7 @@ MARKED = re.compile(r"(<!-- begin of the (summary|headlines|results) -->\n).*?(<
 def cell(report: Any, title: str, system: str, *, spread: bool) -> str:
     work, figure = ROWS[title]
     if system == "etcd" and work.endswith("leveldb"):
-        return ""
+        return "" if spread else cell(report, title.removesuffix(", log on LevelDB"), system, spread=False)
     median = report.median(work, system, figure)
     if median is None:
         sys.exit(f'bench: these results lack "{title}" for {system}; run: scripts/bench summary')
@@ -58,7 +58,7 @@ def table(report: Report, corner: str, titles: list[str], *, spread: bool) -> st
 
 def section(report: Any, kind: str) -> str:
     if kind == "headlines":
-        return table(report, "per second", HEADLINES, spread=False)
+        return table(report, "per second", HEADLINES, spread=False).replace("puts |", "puts, log on segments |")
     if kind == "summary":
         return f"{table(report, 'load', list(ROWS), spread=True)}\nMeasured with {report.about}\n"
     return str(report.summary())
