@@ -60,6 +60,11 @@ def test_run_checks_every_point_and_other_commands_list_them():
         ("nodes {3,9}", "line 3: nodes: 9 is outside"),
         ("seed {500,1,000}", "line 3: `000`"),
         ("seed {1,2}00", "line 3: write all digits"),
+        ("network loss .{1,2}%", "line 3: write all digits"),
+        ("network loss 0.{1,2}%", "line 3: write all digits"),
+        ("network delay {1,2}.5ms", "line 3: write all digits"),
+        ("network loss {0,5, 1, 2}%", "line 3: only some commas"),
+        ("seed {750, 1,500}", "line 3: only some commas"),
         ("network delay {5ms,1s}", "line 3: .*unit follows"),
         ("nodes {3,5}\nseed {1,2,3}", "line 4: .*needs 2 values like that in line 3, and has 3"),
         ("nodes {3,5}\nseed {1}", "line 4: .*has 1"),
@@ -71,6 +76,19 @@ def test_run_checks_every_point_and_other_commands_list_them():
 def test_a_bad_list_is_refused_before_anything_runs(lines, cause):
     for command in "run", "compare":
         expect(sim(command, write("bad.fault", BRIEF + lines), "--nodes", 3), USAGE, "^$", cause)
+
+
+@pytest.mark.parametrize(
+    ("line", "meant"),
+    [
+        ("network delay { 1, 2, 3 }ms", "delay 2ms"),
+        ("network delay 1ms..{2,3}ms", "delay 1ms..2ms"),
+        ("network delay {0}..5ms", "delay 0..5ms"),
+    ],
+)
+def test_a_list_may_have_blanks_or_stand_in_a_range(line, meant):
+    point = write("s.fault", BRIEF + line) + ("@0" if "{0}" in line else "@2")
+    expect(sim("run", point, "-e", "raft", "--print"), GREEN, meant)
 
 
 def test_lists_are_read_after_decoding_and_comments():

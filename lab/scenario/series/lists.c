@@ -18,6 +18,7 @@ struct value_list {
     struct bytes before, after; /* These are the parts of its line outside of its braces. */
     char values[SERIES_POINTS_MAX][SCENARIO_VALUE_MAX];
     uint32_t count;
+    uint32_t bare_commas; /* This many commas have no blank after them. */
 };
 
 /* The first word of a line and the word before its list name the axis. "" stands for any line. */
@@ -65,6 +66,7 @@ static int read_list(struct bytes line, size_t open, struct value_list *list, st
             return scenario_error(error, "value %u of the list is %s", list->count + 1,
                                   value.size == 0 ? "missing" : "too long");
         }
+        list->bare_commas += list->count > 0 && value.data == line.data + from;
         memcpy(list->values[list->count++], value.data, value.size);
         from = to + 1;
     }
@@ -81,13 +83,30 @@ static bool is_plain_number(const char *text)
     return decimal && !(digits[0] == '0' && isdigit(digits[1]));
 }
 
-static int check_axis(const struct value_list *list, struct buf *error)
+/* Returns whether a digit or a decimal point adjoins the braces. Two points make a range. */
+static bool is_inside_number(const struct value_list *list)
 {
     struct bytes before = list->before;
-    before.size -= before.size > 0 && before.data[before.size - 1] == '.';
-    if ((before.size > 0 && isdigit(before.data[before.size - 1])) ||
-        (list->after.size > 0 && isdigit(list->after.data[0]))) {
+    struct bytes after = list->after;
+    int last = before.size > 0 ? before.data[before.size - 1] : ' ';
+    int next = after.size > 0 ? after.data[0] : ' ';
+    bool ends_range = before.size > 1 && before.data[before.size - 2] == '.';
+    bool begins_range = bytes_has_prefix(after, bytes_str(".."));
+    if (isdigit(last) || isdigit(next)) {
+        return true;
+    }
+    return (last == '.' && !ends_range) || (next == '.' && !begins_range);
+}
+
+static int check_axis(const struct value_list *list, struct buf *error)
+{
+    if (is_inside_number(list)) {
         return scenario_error(error, "write all digits of each number inside the list");
+    }
+    if (list->bare_commas > 0 && list->bare_commas < list->count - 1) {
+        return scenario_error(error, "only some commas of the list have a blank after them, so the "
+                                     "others may be part of a number; write 1.5 or 1500, and space "
+                                     "all commas alike");
     }
     for (uint32_t i = 0; i < list->count; i++) {
         if (!is_plain_number(list->values[i])) {
