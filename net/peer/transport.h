@@ -76,6 +76,9 @@ struct transport_options {
     uint64_t connect_timeout_ms;   /* also: written bytes must be acknowledged within */
     uint64_t handshake_timeout_ms; /* from the first connection to both hellos */
     uint64_t seed;
+    /* Allows fallback addresses (see transport_fallback). A running copy of a member can then pass
+     * for the member, so that both sides of a partition have a quorum. */
+    bool fallback;
     const struct tls_identity *identity; /* borrowed for the life of the transport */
     /* Appends this node's hello, as it is now, within the two limits above. `to`: the peer
      * that was dialled; 0: an answer to a node that dialled this one, after on_hello, whatever
@@ -176,9 +179,9 @@ void transport_hurry(struct transport *t, uint32_t peer);
 /* Whether frames to the peer are queued rather than dropped now. */
 bool transport_connected(const struct transport *t, uint32_t peer);
 
-/* If a member's host name does not lead to it, the transport dials the IP address from which the
- * member has connected. Returns that address while the link depends on it, and otherwise "". The
- * text is valid for this turn of the loop. */
+/* With options.fallback, if a member's host name does not lead to it, the transport dials the IP
+ * address from which the member has connected. Returns that address while the link depends on it,
+ * and otherwise "". The text is valid for this turn of the loop. */
 const char *transport_fallback(const struct transport *t, uint32_t peer);
 
 /* Whether urgent frames to the peer have a connection of their own now. */

@@ -14,7 +14,8 @@
  *
  * A member that has moved dials in before DNS has followed. So when all addresses of its name have
  * failed, the link tries the one that the member came from, with the same handshake. It keeps this
- * fallback address only until the name leads to the member again (name_probe.h).
+ * fallback address only until the name leads to the member again (name_probe.h). It does so only
+ * with options.fallback, because a copy of the member would pass that handshake too.
  */
 
 #include "net/peer/transport_internal.h"
@@ -444,7 +445,7 @@ static void connect_next(struct outgoing *o, const char *reason)
         reason = uv_strerror(rv);
         drop_conn(o);
     }
-    if (dial_fallback(o, reason)) {
+    if (o->shared->options.fallback && dial_fallback(o, reason)) {
         return;
     }
     char both[REASON_SIZE];
