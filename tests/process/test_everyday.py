@@ -156,6 +156,10 @@ def test_nodes_that_are_only_in_the_file_do_not_pass_for_members():
         for words in "restart", "start n2", "up --detach", "status":
             result = synod("cluster", *words.split(), "--dir", local.dir)
             assert result.returncode == LOCAL and b"not members (n2)" in result.stderr, result
+        local.command("stop", "n1")
+        result = synod("cluster", "status", "--dir", local.dir)
+        assert result.returncode == UNREACHABLE and b"not members (n2)" in result.stderr, result
+        local.command("start", "n1")
         local.command("engine", "paxos", "--timeout=1m")
         wait_for(lambda: b"n2 is skipped" in synod("cluster", "status", "--dir", local.dir).stderr, "the note")
         assert not Path(local.dir, "n2").exists()

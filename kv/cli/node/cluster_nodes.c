@@ -132,10 +132,12 @@ static int show_status(const struct targets *t, const struct cli_value *format)
         print_processes(t);
         cluster_print_faults(t->cluster, &faults);
     }
-    if (cluster_check_members(t->cluster, t->all) != CLI_OK) {
+    code = code != CLI_OK ? code : cli_status_exit(cli, rows);
+    const bool is_down = code == CLI_UNREACHABLE || code == CLI_TIMED_OUT;
+    if (cluster_check_members(t->cluster, t->all) != CLI_OK && !is_down) {
         return CLI_LOCAL;
     }
-    return code != CLI_OK ? code : cli_status_exit(cli, rows);
+    return code;
 }
 
 /* Replaces this process by tail(1), and returns only if that fails. */
