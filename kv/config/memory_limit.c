@@ -13,6 +13,7 @@
 #include "base/text/text.h"
 #include "consensus/flow.h"
 #include "kv/config/config_internal.h"
+#include "kv/replica/replica_defaults.h"
 
 enum { LOG_LINE_MAX = 1024 };
 
@@ -146,6 +147,21 @@ struct config memory_limit_fit(const struct config *c, const struct memory_reque
     return fitted;
 }
 
+/* The queues grow with the largest request, and small requests can then fill them too. */
+static void warn_of_request_size(const struct memory_request *request)
+{
+    char size[32];
+    if (request->limit == 0 || request->request_bytes <= DEFAULT_REQUEST_BYTES ||
+        memory_plan_make(request, 0).total <= request->limit) {
+        return;
+    }
+    DIAG_WARN("the queues are sized for requests of %s, so a burst of writes can exceed the memory "
+              "limit of %" PRIu64 " MiB; lower limits.request_bytes_max (etcd's "
+              "--max-request-bytes), or give this node more memory",
+              config_value_format(CONFIG_SIZE, request->request_bytes, size),
+              request->limit / CONFIG_MIB);
+}
+
 void memory_limit_log(const struct config *c, const struct memory_request *request)
 {
     const struct config fitted = memory_limit_fit(c, request);
@@ -165,4 +181,5 @@ void memory_limit_log(const struct config *c, const struct memory_request *reque
                   request->limit / CONFIG_MIB, (int) list.size, (const char *) list.data);
     }
     buf_release(&list);
+    warn_of_request_size(request);
 }

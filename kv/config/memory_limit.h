@@ -19,7 +19,7 @@ struct memory_request memory_limit_request(const struct config *c, uint64_t limi
 /* Returns a copy of `c` whose defaults fit an empty node. It borrows from `c`, and is not freed. */
 struct config memory_limit_fit(const struct config *c, const struct memory_request *request);
 
-/* Logs the defaults that memory_limit_fit lowers, if there are any. */
+/* Logs the defaults that memory_limit_fit lowers, and warns if a raised request size cannot fit. */
 void memory_limit_log(const struct config *c, const struct memory_request *request);
 
 #endif

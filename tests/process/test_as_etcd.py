@@ -497,6 +497,14 @@ def test_a_lifted_request_limit_keeps_a_node_within_its_memory():
         assert c.oom_kills() == 0
 
 
+@pytest.mark.parametrize(("size", "warns"), [(2 * MIB, False), (32 * MIB, True), (10**9, True)])
+def test_a_request_limit_beyond_the_memory_draws_a_warning(size, warns):
+    with Cluster(nodes=1) as c:
+        start_member(c, c[1], f"--max-request-bytes={size}", f"--memory-bytes={128 * MIB}")
+        c[1].says("leads")
+        assert ("can exceed the memory limit of 128 MiB" in c[1].log()) == warns
+
+
 def test_an_initial_member_with_the_state_existing_is_told_what_to_change():
     with Cluster() as c:
         for n in c.nodes.values():
