@@ -158,8 +158,8 @@ static void note_damage(struct scrubber *c, const char *finder, uint8_t part, co
     if (cause[0] != '\0' && damage[0] == '\0') {
         DIAG_ERROR("%s has found damage: %s; this node keeps serving until the others "
                    "can do without its data; if 'synod status' keeps showing it, do not restart "
-                   "this node, and take a backup at a node whose state is intact: synod snapshot "
-                   "save FILE --endpoints THAT_NODE",
+                   "this node, and take a backup at a node whose state is intact, or else try this "
+                   "one: synod snapshot save FILE --endpoints THAT_NODE",
                    finder, cause);
     } else if (cause[0] == '\0' && damage[0] != '\0') {
         DIAG_INFO("the damaged file is no longer in use");

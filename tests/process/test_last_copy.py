@@ -246,6 +246,16 @@ def test_a_damaged_value_fails_only_what_needs_it():
         assert c.get("a-8", serializable=True) == "<a-8>"
 
 
+def test_a_large_put_after_the_loss_of_the_state_leaves_the_keys_readable():
+    with cluster(1, STORES[0]) as c:
+        keys, _ = fill(c, large=False)
+        strike(c[1], ACCIDENTS["state_deleted"][0])
+        c.put("k", "v" * 5000)
+        wait_for(lambda: not c[1].running() or "damage in its state blocks" in c[1].log(), "the flush to fail")
+        assert c[1].running()
+        assert held(c[1]) == keys
+
+
 def test_a_stop_saves_the_last_write_and_the_buffer_of_a_lost_file():
     with Cluster(nodes=1, sections={"storage": {"log": "leveldb", "flush_ms": "60s"}}) as c:
         c.start()

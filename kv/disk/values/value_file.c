@@ -135,6 +135,9 @@ int value_writer_create(struct value_writer *w, struct error *error)
         w->fd = openat(store_dir_fd(w->dir), name_of(id).text,
                        O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     } while (w->fd < 0 && errno == EEXIST);
+    if (w->fd < 0 && errno == ENOENT) { /* An I/O error would end a node with the last copy. */
+        return STORE_FAIL(error, ERR_CORRUPT, "%s is missing", store_dir_path(w->dir));
+    }
     if (w->fd < 0) {
         return call_failed(w->dir, id, "create", error);
     }
