@@ -116,7 +116,8 @@ def held(node):
 
 def strike(node, command):
     if not command.startswith("flip"):
-        subprocess.run(command, shell=True, check=True, cwd=node.data_dir)
+        # A running node may create or delete a file meanwhile, which fails the command.
+        wait_for(lambda: subprocess.call(command, shell=True, cwd=node.data_dir) == 0, "the accident")
         return
     _, text, pattern = command.split()
     path = next(p for p in sorted(node.files(pattern)) if text.encode() in p.read_bytes())
