@@ -6,7 +6,6 @@
  */
 #include "kv/server/disk_workers.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -240,12 +239,6 @@ static void state_done(void *ctx, struct job *base)
     free(job);
 }
 
-/* Whether a read's error and errno speak of the file. A lack of descriptors or rights does not. */
-static bool is_damage(int err, int number)
-{
-    return err == ERR_CORRUPT || (err == ERR_IO && (number == 0 || number == EIO));
-}
-
 static void read_run(void *state, struct list *jobs)
 {
     const struct node_data *data = state;
@@ -263,8 +256,7 @@ static void read_run(void *state, struct list *jobs)
                                      u64_min(load->bytes_max, LOAD_BYTES_MAX), &job->entries);
             job->log_gone = err_is_fatal(job->err) && deletion_watch_log_gone(job->deletions);
         } else {
-            const int err = node_fetch_rows(data->state, &job->fetch, job->rows);
-            job->err = is_damage(err, store_last_errno(data->state)) ? ERR_STATE_DAMAGED : err;
+            job->err = of_state(node_fetch_rows(data->state, &job->fetch, job->rows));
         }
         if (job->err == ERR_STATE_DAMAGED) {
             job->damaged = damaged_key_new(data->state, job->fetch.revisions[job->fetch.count - 1]);
@@ -306,7 +298,7 @@ static void warn_of_read(struct disk_workers *w, const char *cause, int number)
 static void load_failed(struct disk_workers *w, const struct disk_job *job)
 {
     struct logstore *log = w->context->dir->data.log;
-    if (!is_damage(job->err, logstore_last_errno(log))) {
+    if (job->err != ERR_CORRUPT) {
         warn_of_read(w, logstore_last_error(log), logstore_last_errno(log));
     } else if (!job->log_gone) {
         scrubber_load_failed(w->scrubber, logstore_last_error(log));
@@ -491,7 +483,7 @@ static void snapshot_done(void *ctx, struct job *base)
         snapshot_job_free(job->snapshot);
     } else {
         const bool unreadable = job->snapshot->err == ERR_UNREADABLE;
-        if (unreadable && is_damage(job->error->code, job->error->number)) {
+        if (unreadable && job->error->code == ERR_CORRUPT) {
             scrubber_job_failed(w->scrubber, "read");
         } else if (unreadable) {
             warn_of_read(w, job->error->cause, job->error->number);
