@@ -34,8 +34,9 @@ check_pods() {
   done
 }
 
+# The pauses outlast the usual DNS cache of 30 s, because a pod is ready before its name has followed.
 check_health() {
-  for pause in 0 5 10; do
+  for pause in 0 5 10 20; do
     sleep $pause
     check_settings && check_pods && return
   done
