@@ -180,8 +180,8 @@ static bool damage_lasts(const struct scrubber *c, uint8_t part)
 
 void scrubber_files_checked(struct scrubber *c, const struct files_check *check)
 {
-    for (uint8_t i = 0; i < ARRAY_SIZE(check->err); i++) {
-        const uint8_t part = PART_LOG + i;
+    for (size_t i = 0; i < ARRAY_SIZE(check->err); i++) {
+        const uint8_t part = (uint8_t) (PART_LOG + i);
         if (check->err[i] == ERR_CORRUPT && c->damage[i][0] == '\0') {
             c->files_lost[i] = true;
             c->doubt_until_us = server_now_us() + DOUBT_US;

@@ -146,8 +146,10 @@ TEST(test_laws_an_expectation_and_a_needless_heal_change_nothing)
 
 static void begin_by_a_condition(struct sample *s)
 {
-    const struct scenario_step crash = {
-        .kind = STEP_CRASH, .a = 3, .at_us = s->fault.at_us - MS, .for_us = ELECTION_US};
+    const struct scenario_step crash = {.kind = STEP_CRASH,
+                                        .a = 3,
+                                        .at_us = s->fault.at_us - MS,
+                                        .for_us = ELECTION_US};
     const struct measured timed = run(s, &crash);
     s->fault.at_us = 0;
     s->fault.when = (struct scenario_when) {.kind = WHEN_STOPS, .node = 3, .after_us = MS};

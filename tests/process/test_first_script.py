@@ -210,6 +210,8 @@ def test_a_condition_ends_the_warm_up_when_it_comes_true():
 
 def test_only_pauses_that_vary_are_a_range():
     calm = "length 4s\nclients 2 probes on\n"
-    low, high = re.search(r" first (\d+00)-(\d+00) ", screen(calm + "at 2s isolate leader", "-e", "raft", trials=10)).groups()
+    low, high = re.search(
+        r" first (\d+00)-(\d+00) ", screen(calm + "at 2s isolate leader", "-e", "raft", trials=10)
+    ).groups()
     assert 400 <= int(low) < int(high) <= 1500
     assert re.search(r" first \d+ ", screen(calm, "-e", "raft", trials=10))

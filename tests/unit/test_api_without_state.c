@@ -193,11 +193,13 @@ static void call_every_route(void)
     assert_ok(glob("kv/api/http/*.c", 0, NULL, &files));
     for (size_t i = 0; i < files.gl_pathc; i++) {
         FILE *file = fopen(files.gl_pathv[i], "re");
-        assert_non_null(file);
-        for (int c; (c = fgetc(file)) != EOF;) {
+        ASSERT(file != NULL);
+        char source[1 << 17] = "";
+        assert_in_range(fread(source, 1, sizeof source - 1, file), 1, sizeof source - 2);
+        for (const char *row = strchr(source, '{'); row != NULL; row = strchr(row + 1, '{')) {
             char path[100] = "";
             char method[100] = "";
-            if (c == '{' && fscanf(file, "\"%99[^\"]\", \"%99[^\"]", path, method) > 0 &&
+            if (sscanf(row, "{\"%99[^\"]\", \"%99[^\"]", path, method) > 0 &&
                 (path[0] == '/' || method[0] == '/')) {
                 call_route(path, method);
                 count++;

@@ -17,7 +17,7 @@ enum { ADVICE_PERCENT = 10, ADVICE_PAUSE_US = 50000, ADVICE_FAILED_POINTS = 1 };
 struct advice_row {
     struct situation situation;
     double means[2]; /* Both are 0 if the trials allow no verdict. */
-    bool shown; /* The confidence interval of the difference excludes zero. */
+    bool shown;      /* The confidence interval of the difference excludes zero. */
 };
 
 /* Returns whether a side's mean is better by a margin that matters. */
