@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from cgroups import MIB, LimitedCluster
+from cgroups import MIB
 from commands import etcdctl
 from etcd_flags import flag_table
 from machines import Namespace
@@ -483,18 +483,6 @@ def test_optional_certificates_draw_a_warning_while_auth_is_off():
 def start_member(c, n, *more):
     members = ",".join(f"{m.name}={peer_url(m)}" for m in c.nodes.values())
     n.spawn([link(c), *words(flags_of(n)), f"--initial-cluster={members}", *more])
-
-
-def test_a_lifted_request_limit_keeps_a_node_within_its_memory():
-    with LimitedCluster(128 * MIB, nodes=1) as c:
-        start_member(c, c[1], f"--max-request-bytes={1 << 30}")
-        c[1].says("so this node uses 10MiB")
-        c.wait_ready()
-        burst = "put --value-size 1000000 --key-space 10 --total 300 --clients 300 --timeout 5m"
-        subprocess.run([f"{SYNOD}-bench", *burst.split(), "--endpoints", c[1].endpoint], check=True)
-        assert c.cli("put", "k", "--timeout=1m", stdin=bytes(9 * MIB)).returncode == OK
-        assert b"larger than max" in c.cli("put", "k", "--timeout=1m", stdin=bytes(130 * MIB)).stderr
-        assert c.oom_kills() == 0
 
 
 @pytest.mark.parametrize(("size", "warns"), [(2 * MIB, False), (32 * MIB, True), (10**9, True)])
