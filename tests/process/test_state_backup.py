@@ -100,6 +100,16 @@ def test_a_running_node_and_conflicting_flags_are_refused(one):
     said(synod("snapshot", "save", f"{c.dir}/backup", "--data-dir", c[1].data_dir), LOCAL, "is running", "--endpoints")
 
 
+def test_a_state_that_has_lost_writes_does_not_replace_a_backup(one):
+    c = reset(one)
+    Path(c.dir, "backup").touch()  # An empty file, as from mktemp, is no backup.
+    assert save(c).returncode == OK
+    remove(c[1], "state/**/*.log")
+    result = synod("snapshot", "save", f"{c.dir}/backup", "--data-dir", c[1].data_dir)
+    restores(c)
+    said(result, LOCAL, "nothing was saved", "exists", "another name")
+
+
 def test_only_the_log_tells_two_states_apart(one):
     c = reset(one)
     shutil.copytree(Path(c[1].data_dir, "state"), Path(c[1].data_dir, "state2"))

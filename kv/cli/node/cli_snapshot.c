@@ -410,6 +410,13 @@ static int save_state(struct save *s, const char *dir)
 {
     struct cli *cli = s->cli;
     struct error loss = {0};
+    struct stat st;
+    if (!s->piped && stat(s->path, &st) == 0 && st.st_size > 0) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "nothing was saved: %s exists, and may hold writes that this state lacks; "
+                        "give another name",
+                        s->path);
+    }
     const int err = state_backup(layout_find(&cli->arena, dir), &loss, s->stream, &cli->failure);
     if (loss.code != OK) {
         cli_note("synod snapshot save: warning: %s; if you can, put the file back and save again",
@@ -469,7 +476,8 @@ const struct cli_command cli_snapshot_save = {
         "If FILE is -, the snapshot is verified in $TMPDIR or /var/tmp and then written to\n"
         "stdout, and the summary goes to stderr.\n\n"
         "With --data-dir, it needs no cluster and changes no file in DIR, but the backup may lack\n"
-        "the latest acknowledged writes. Use it if no node starts and a repair is refused.\n",
+        "the latest acknowledged writes, so it never replaces an existing backup. Use it if no\n"
+        "node starts and a repair is refused.\n",
     .examples = "  synod snapshot save backup.snap\n"
                 "  synod snapshot save --format etcd backup.db\n",
     CLI_FLAGS(save_flags),
