@@ -287,6 +287,9 @@ static void note_repetition(const char *who, const struct cli_flag *flag, const 
     if (earlier == NULL || strcmp(earlier, text) == 0 || strcmp(flag->name, "timeout") == 0) {
         return;
     }
+    if (FLAG_KIND(flag) == FLAG_CHOICE && strcasecmp(earlier, text) == 0) {
+        return;
+    }
     const char *advice = "";
     if (strcmp(flag->argument, "LIST") == 0) {
         advice = "; to give several, separate them with commas";

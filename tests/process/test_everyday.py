@@ -113,6 +113,8 @@ def test_a_repeated_flag_gets_a_note_and_the_last_value_wins(c):
     ):
         said = synod(*command.split(), f"--{flag}=secret1", f"--{flag}=secret2", "--help").stderr.decode()
         assert f"--{flag} is repeated" in said and advice in said and "secret" not in said
+    assert synod("get", "-w", "JSON", "-w", "JSON", "--help").stderr == b""
+    assert b"is repeated" in synod("get", "-w", "JSON", "-w", "table", "--help").stderr
     assert c.cli("put", "twice", "--value=1", "--value=2").returncode == OK
     result = c.cli("get", "twice", "--raw", "--endpoints", c[1].endpoint)
     assert (result.stdout, result.stderr) == (b"2", b"")
