@@ -556,6 +556,8 @@ int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entr
         err = OK;
     } else if (!err_is_fatal(err)) {
         err = applier_loaded(&r->applier, err, entries);
+    } else if (r->disk.status.log_deleted) {
+        err = OK; /* This process may hold the last copy, so the load stays open, as writes do. */
     }
     entry_list_release(entries);
     return fail_on(r, err);

@@ -294,7 +294,7 @@ static void warn_of_read(struct disk_workers *w, const char *cause, int number)
     w->read_warned = true;
 }
 
-/* Reports a load whose failure has ended only the calls of clients. */
+/* Reports a load whose failure does not end the run. */
 static void load_failed(struct disk_workers *w, const struct disk_job *job)
 {
     struct logstore *log = w->context->dir->data.log;
@@ -362,6 +362,10 @@ static void read_done(void *ctx, struct job *base)
             fetch_done(w, job);
         }
     } else {
+        if (job->log_gone) {
+            missing_log_begin(&w->missing_log, server_now_us());
+            scrubber_log_deleted(w->scrubber);
+        }
         int err = replica_log_loaded(w->context->replica, job->load.id, job->err, &job->entries);
         if (err_is_fatal(job->err) && err == OK) {
             load_failed(w, job);

@@ -91,6 +91,47 @@ def test_a_busy_leader_heals_if_the_others_are_sound(store):
         assert c.get("k", node=node.id) == "3" * 50_000
 
 
+def leave_node_3_behind(c):
+    """Node 3 then lacks entries that the others have only on their disks."""
+    c.start()
+    c.put("k", "old")
+    c.wait_equal()
+    c.stop(3)
+    for value in "newer", "newest":
+        c.put("k", value, node=1)
+    c.wait_equal()
+    c.stop()
+    c.start(1, 2)
+    c.put("other", "v", node=1)
+    c.wait_equal()
+
+
+@pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
+def test_a_lagging_member_does_not_stop_the_last_copies(engine):
+    with Cluster(engine=engine, sections=settings(STORES[0])) as c:
+        leave_node_3_behind(c)
+        for i in 1, 2:
+            delete(c[i].data_dir)
+        c[3].start()
+        c[3].says("connected to node")
+        assert c.cli("get", "k", "--timeout=2s", node=3).returncode != OK  # It asks for the entries meanwhile.
+        assert c.running() == [1, 2, 3]
+        assert [c.get("k", node=i, serializable=True) for i in (1, 2)] == ["newest"] * 2
+
+
+@pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
+def test_a_lagging_member_catches_up_past_a_leader_without_a_log(engine):
+    with Cluster(engine=engine, sections=settings(STORES[0])) as c:
+        leave_node_3_behind(c)
+        node = c[1 if engine == "paxos" else c.wait_leader()]
+        delete(Path(node.data_dir, "log"))
+        c[3].start()
+        node.says("log was deleted")
+        wait_for(lambda: c.cli("put", "other", "w", node=3).returncode == OK, "a put")
+        assert c.get("k", node=3) == "newest"
+        node.says("healing: node")
+
+
 def move_files(source, target, pattern="*"):
     target.mkdir(exist_ok=True)
     for path in source.glob(pattern):

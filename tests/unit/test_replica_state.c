@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "kv/replica/replica_damage.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"
@@ -561,6 +562,25 @@ TEST(test_replica_restart_loads_entries_that_are_not_in_memory)
                      ERR_CORRUPT);
     node_turn();
     assert_int_equal(node.take_err, ERR_CORRUPT);
+}
+
+TEST(test_replica_failed_load_from_a_deleted_log_stays_open)
+{
+    node_start_leading();
+    for (uint64_t i = 1; i <= 5; i++) {
+        node_put_now(i, "a", "1");
+    }
+    while (node_store_write() != 0) {
+    }
+    node.recover_from = 4;
+    assert_ok(node_restart());
+    replica_log_deleted(node.replica);
+    struct entry_list none = {0};
+    assert_ok(replica_log_loaded(node.replica, node.loads[0].id, ERR_CORRUPT, &none));
+    node_turn();
+    assert_ok(node.take_err);
+    assert_int_equal(node.loads_count, 1); /* It has not asked again. */
+    assert_int_equal(node_status().applied, 0);
 }
 
 TEST(test_replica_new_refuses_state_ahead_of_its_log)
