@@ -111,41 +111,30 @@ static void act(struct run *r, struct holder *h)
     }
 }
 
-static uint64_t due(const struct workload *w)
-{
-    const struct leases *all = (const struct leases *) w;
-    uint64_t due_us = UINT64_MAX;
-    for (uint32_t i = 0; i < w->run->scenario->holders; i++) {
-        due_us = u64_min(due_us, all->at[i].caller.wake_us);
-    }
-    return due_us;
-}
-
-static void turn(struct workload *w, uint64_t now)
+static void wake(struct workload *w, uint32_t index)
 {
     struct leases *all = (struct leases *) w;
-    for (uint32_t i = 0; i < w->run->scenario->holders && !run_over(w->run); i++) {
-        if (all->at[i].caller.wake_us <= now && all->at[i].caller.tag != 0) {
-            w->run->world->ops->cancel(w->run->world, RUN_HOLDERS_FIRST + i);
-            answered(w, i, &(struct run_answer) {.err = ERR_TIMEOUT});
-        } else if (all->at[i].caller.wake_us <= now) {
-            act(w->run, &all->at[i]);
-        }
+    if (all->at[index].caller.tag != 0) {
+        w->run->world->ops->cancel(w->run->world, RUN_HOLDERS_FIRST + index);
+        answered(w, index, &(struct run_answer) {.err = ERR_TIMEOUT});
+    } else {
+        act(w->run, &all->at[index]);
     }
 }
 
 static bool drained(struct workload *w, bool late)
 {
     (void) late;
-    return due(w) == UINT64_MAX;
+    return workload_timers_due(w) == UINT64_MAX;
 }
 
 static const struct workload_ops OPS = {
     .name = "lease holders",
     .first_client = RUN_HOLDERS_FIRST,
     .clients_max = SCENARIO_HOLDERS_MAX,
-    .due = due,
-    .turn = turn,
+    .due = workload_timers_due,
+    .turn = workload_timers_turn,
+    .wake = wake,
     .answered = answered,
     .drained = drained,
 };
@@ -156,6 +145,7 @@ struct workload *verify_leases_new(struct run *r, struct run_coverage *coverage)
     all->coverage = coverage;
     for (uint32_t i = 0; i < r->scenario->holders; i++) {
         all->at[i].caller.number = i;
+        workload_add_timer(&all->workload, &all->at[i].caller.wake_us);
     }
     return &all->workload;
 }

@@ -89,8 +89,10 @@ static void reopen(struct run *r, struct stream *s, bool roams)
     run_watcher_create(r, w, s->number, rng_chance(&s->rng, 1, 2));
 }
 
-static void follow(struct run *r, struct stream *s)
+static void follow(struct workload *all, uint32_t index)
 {
+    struct run *r = all->run;
+    struct stream *s = &((struct watches *) all)->at[index];
     uint64_t now = run_now(r);
     bool roams = s->number >= r->scenario->nodes;
     bool current = run_watcher_owed(r, &s->watcher).revision == 0;
@@ -122,26 +124,6 @@ void verify_watches_cover(const struct workload *w, struct run_coverage *coverag
     }
 }
 
-static uint64_t due(const struct workload *w)
-{
-    const struct watches *all = (const struct watches *) w;
-    uint64_t due_us = UINT64_MAX;
-    for (uint32_t i = 0; i < w->run->scenario->streams; i++) {
-        due_us = u64_min(due_us, all->at[i].wake_us);
-    }
-    return due_us;
-}
-
-static void turn(struct workload *w, uint64_t now)
-{
-    struct watches *all = (struct watches *) w;
-    for (uint32_t i = 0; i < w->run->scenario->streams && !run_over(w->run); i++) {
-        if (all->at[i].wake_us <= now) {
-            follow(w->run, &all->at[i]);
-        }
-    }
-}
-
 static void stream_ended(struct workload *w, uint32_t stream)
 {
     ((struct watches *) w)->at[stream].node = 0;
@@ -150,13 +132,14 @@ static void stream_ended(struct workload *w, uint32_t stream)
 static bool drained(struct workload *w, bool late)
 {
     (void) late;
-    return due(w) == UINT64_MAX;
+    return workload_timers_due(w) == UINT64_MAX;
 }
 
 static const struct workload_ops OPS = {
     .name = "watchers",
-    .due = due,
-    .turn = turn,
+    .due = workload_timers_due,
+    .turn = workload_timers_turn,
+    .wake = follow,
     .watched = watched,
     .stream_ended = stream_ended,
     .drained = drained,
@@ -167,6 +150,7 @@ struct workload *verify_watches_new(struct run *r)
     struct watches *all = workload_new(r, &OPS, sizeof *all);
     for (uint32_t i = 0; i < r->scenario->streams; i++) {
         all->at[i].number = i;
+        workload_add_timer(&all->workload, &all->at[i].wake_us);
         workload_seed(r, &all->at[i].rng, 0x7761746368, i);
     }
     return &all->workload;

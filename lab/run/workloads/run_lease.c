@@ -347,8 +347,10 @@ static void act(struct run *r, struct run_holder *h)
     }
 }
 
-static void run_holder_turn(struct run *r, struct run_holder *h)
+static void run_holder_turn(struct workload *all, uint32_t index)
 {
+    struct run *r = all->run;
+    struct run_holder *h = &((struct lease_holders *) all)->at[index];
     h->overdue = r->phase == PHASE_DRAIN && run_now(r) > r->phase_us + run_leases_bound_us(r);
     if (h->caller.tag != 0) {
         r->world->ops->cancel(r->world, RUN_HOLDERS_FIRST + h->caller.number);
@@ -361,26 +363,6 @@ static void run_holder_turn(struct run *r, struct run_holder *h)
         call(r, h, TAG_RANGE, API_RANGE("e", API_TO("f")));
     } else {
         call(r, h, TAG_LEASE_LIST, API_NEW(LeaseLeasesRequest, lease_leases_request));
-    }
-}
-
-static uint64_t due(const struct workload *w)
-{
-    const struct lease_holders *all = (const struct lease_holders *) w;
-    uint64_t due_us = UINT64_MAX;
-    for (uint32_t i = 0; i < w->run->scenario->holders; i++) {
-        due_us = u64_min(due_us, all->at[i].caller.wake_us);
-    }
-    return due_us;
-}
-
-static void turn(struct workload *w, uint64_t now)
-{
-    struct lease_holders *all = (struct lease_holders *) w;
-    for (uint32_t i = 0; i < w->run->scenario->holders && !run_over(w->run); i++) {
-        if (all->at[i].caller.wake_us <= now) {
-            run_holder_turn(w->run, &all->at[i]);
-        }
     }
 }
 
@@ -400,8 +382,9 @@ static const struct workload_ops OPS = {
     .name = "lease holders",
     .first_client = RUN_HOLDERS_FIRST,
     .clients_max = SCENARIO_HOLDERS_MAX,
-    .due = due,
-    .turn = turn,
+    .due = workload_timers_due,
+    .turn = workload_timers_turn,
+    .wake = run_holder_turn,
     .answered = answered,
     .step = step,
     .drained = drained,
@@ -416,6 +399,7 @@ struct workload *lease_holders_new(struct run *r)
     for (uint32_t i = 0; i < r->scenario->holders; i++) {
         all->at[i].all = all;
         all->at[i].caller.number = i;
+        workload_add_timer(&all->workload, &all->at[i].caller.wake_us);
         workload_seed(r, &all->at[i].rng, 0x6c65617365, i);
     }
     r->ledger->on_leased_delete = on_key_missing;

@@ -200,8 +200,10 @@ static void choose(struct run *r, struct run_user *u)
     }
 }
 
-static void run_user_turn(struct run *r, struct run_user *u)
+static void run_user_turn(struct workload *all, uint32_t index)
 {
+    struct run *r = all->run;
+    struct run_user *u = &((struct auth_users *) all)->at[index];
     if (u->waits) {
         r->world->ops->cancel(r->world, u->call.client);
     }
@@ -225,26 +227,6 @@ static void run_user_turn(struct run *r, struct run_user *u)
     r->world->ops->call(r->world, &u->call);
 }
 
-static uint64_t due(const struct workload *w)
-{
-    const struct auth_users *all = (const struct auth_users *) w;
-    uint64_t due_us = UINT64_MAX;
-    for (uint32_t i = 0; i < w->run->scenario->users; i++) {
-        due_us = u64_min(due_us, all->at[i].wake_us);
-    }
-    return due_us;
-}
-
-static void turn(struct workload *w, uint64_t now)
-{
-    struct auth_users *all = (struct auth_users *) w;
-    for (uint32_t i = 0; i < w->run->scenario->users && !run_over(w->run); i++) {
-        if (all->at[i].wake_us <= now) {
-            run_user_turn(w->run, &all->at[i]);
-        }
-    }
-}
-
 static void release(struct workload *w)
 {
     for (uint32_t i = 0; i < w->run->scenario->users; i++) {
@@ -256,8 +238,9 @@ static const struct workload_ops OPS = {
     .name = "users",
     .first_client = RUN_USERS_FIRST,
     .clients_max = SCENARIO_USERS_MAX,
-    .due = due,
-    .turn = turn,
+    .due = workload_timers_due,
+    .turn = workload_timers_turn,
+    .wake = run_user_turn,
     .answered = answered,
     .release = release,
 };
@@ -271,6 +254,7 @@ struct workload *auth_users_new(struct run *r)
     for (uint32_t i = 0; i < r->scenario->users; i++) {
         struct run_user *u = &all->at[i];
         u->number = i;
+        workload_add_timer(&all->workload, &u->wake_us);
         u->call =
             (struct run_call){.client = RUN_USERS_FIRST + i, .timeout_us = r->scenario->timeout_us};
         workload_seed(r, &u->rng, 0x75736572, i);

@@ -254,8 +254,10 @@ static bool drained(struct workload *all, bool late)
     return true;
 }
 
-static void run_stream_turn(struct run *r, struct run_stream *s)
+static void run_stream_turn(struct workload *all, uint32_t index)
 {
+    struct run *r = all->run;
+    struct run_stream *s = &((struct watch_streams *) all)->at[index];
     bool drains = r->phase == PHASE_DRAIN;
     s->wake_us = run_now(r) + rng_between(&s->rng, 1, r->scenario->options[OPTION_ELECTION] / 2);
     if (s->node == 0 || (drains && !run_is_well(r, s->node))) {
@@ -272,26 +274,6 @@ static void run_stream_turn(struct run *r, struct run_stream *s)
     }
 }
 
-static uint64_t due(const struct workload *w)
-{
-    const struct watch_streams *all = (const struct watch_streams *) w;
-    uint64_t due_us = UINT64_MAX;
-    for (uint32_t i = 0; i < w->run->scenario->streams; i++) {
-        due_us = u64_min(due_us, all->at[i].wake_us);
-    }
-    return due_us;
-}
-
-static void turn(struct workload *w, uint64_t now)
-{
-    struct watch_streams *all = (struct watch_streams *) w;
-    for (uint32_t i = 0; i < w->run->scenario->streams && !run_over(w->run); i++) {
-        if (all->at[i].wake_us <= now) {
-            run_stream_turn(w->run, &all->at[i]);
-        }
-    }
-}
-
 static void stream_ended(struct workload *w, uint32_t stream)
 {
     close_stream(&((struct watch_streams *) w)->at[stream]);
@@ -299,8 +281,9 @@ static void stream_ended(struct workload *w, uint32_t stream)
 
 static const struct workload_ops OPS = {
     .name = "watchers",
-    .due = due,
-    .turn = turn,
+    .due = workload_timers_due,
+    .turn = workload_timers_turn,
+    .wake = run_stream_turn,
     .watched = watched,
     .stream_ended = stream_ended,
     .drained = drained,
@@ -314,6 +297,7 @@ struct workload *watch_streams_new(struct run *r)
     struct watch_streams *all = workload_new(r, &OPS, sizeof *all);
     for (uint32_t i = 0; i < r->scenario->streams; i++) {
         all->at[i].number = i;
+        workload_add_timer(&all->workload, &all->at[i].wake_us);
         workload_seed(r, &all->at[i].rng, 0x7761746368, i);
     }
     return &all->workload;

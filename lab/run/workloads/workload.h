@@ -11,9 +11,13 @@
 
 enum { PATIENCE_US = 200000 }; /* This long after a call's deadline, its node counts as gone. */
 
+enum { WORKLOAD_TIMERS_MAX = SCENARIO_STREAMS_MAX + SCENARIO_HOLDERS_MAX + SCENARIO_USERS_MAX };
+
 struct workload {
     const struct workload_ops *ops;
     struct run *run;
+    const uint64_t *timers_us[WORKLOAD_TIMERS_MAX]; /* These point into the private struct. */
+    uint32_t timers_count;
 };
 
 /* Only `due` and `turn` are required. */
@@ -25,6 +29,8 @@ struct workload_ops {
     /* Returns when it wants its next turn, or UINT64_MAX. Turns come at other times, too. */
     uint64_t (*due)(const struct workload *w);
     void (*turn)(struct workload *w, uint64_t now);
+    /* workload_timers_turn calls this for each timer that is due. */
+    void (*wake)(struct workload *w, uint32_t index);
     /* `index` counts from first_client. */
     void (*answered)(struct workload *w, uint32_t index, const struct run_answer *answer);
     /* A workload with Watch streams gets the reports of run_watched and run_stream_ended. */
@@ -48,6 +54,12 @@ struct workload_ops {
 
 /* Returns a zeroed private struct of `size` bytes. */
 void *workload_new(struct run *r, const struct workload_ops *ops, size_t size);
+
+/* A workload whose clients each sleep until a time of their own adds those times in the clients'
+ * order, and uses the other two functions as its `due` and `turn`. */
+void workload_add_timer(struct workload *w, const uint64_t *wake_us);
+uint64_t workload_timers_due(const struct workload *w);
+void workload_timers_turn(struct workload *w, uint64_t now);
 
 /* Gives one client a random generator of its own. `salt` differs between the workloads. */
 void workload_seed(const struct run *r, struct rng *rng, uint64_t salt, uint32_t index);
