@@ -89,24 +89,14 @@ static int decode(struct buf *text)
 
 int cmd_read(const char *path, struct buf *text, struct buf *error)
 {
-    char part[4096];
-    FILE *f = fopen(path, "rb");
-    int err = f == NULL ? ERR_IO : OK;
-    for (size_t size = 1; err == OK && size > 0;) {
-        size = fread(part, 1, sizeof part, f);
-        err = ferror(f) != 0 ? ERR_IO : buf_append(text, part, size);
-    }
+    int err = scenario_read_file(path, text, NULL);
+    int cause = err == ERR_IO || err == ERR_NOT_FOUND ? errno : EFBIG;
     err = err != OK ? err : decode(text);
-    if (err == OK && (err = buf_reserve(text, 1)) == OK) {
-        text->data[text->size] = '\0';
-    } else {
-        err =
-            cmd_wrong(error, "%s: cannot read: %s", path, strerror(err == ERR_IO ? errno : EFBIG));
+    if (err != OK || buf_reserve(text, 1) != OK) {
+        return cmd_wrong(error, "%s: cannot read: %s", path, strerror(cause));
     }
-    if (f != NULL) {
-        (void) fclose(f); /* it was read only */
-    }
-    return err;
+    text->data[text->size] = '\0';
+    return OK;
 }
 
 /* ---- Values ---- */

@@ -44,11 +44,12 @@ static void program_folder(char folder[PATH_TEXT_MAX])
 }
 
 /* The scripts of the first place that has some, by name; `looked` tells where they were looked for.
- * To be freed by globfree in any case. */
+ * The caller releases both in any case. */
 static void find_library(bool with_subfolders, glob_t *ret_files, struct buf *looked)
 {
     char folder[PATH_TEXT_MAX];
     program_folder(folder);
+    buf_init(looked, 8 * PATH_TEXT_MAX);
     *ret_files = (glob_t){0};
     for (uint32_t i = 0; i < ARRAY_SIZE(places) && ret_files->gl_pathc == 0; i++) {
         bool here = i < PLACES_HERE;
@@ -92,54 +93,48 @@ static int by_name(const void *left_path, const void *right_path)
     return order;
 }
 
-/* `point` is "@VALUE" or "". */
-static int find_word(const char *word, const glob_t *library, const struct buf *looked,
-                     const char *point, char **ret_path, struct buf *error)
+/* Finds a script of the library by its name. `point` is "@VALUE" or "". */
+static int find_built_in(const char *name, char **ret_path, const char *point, struct buf *error)
 {
     const char *names[COMPARE_SCRIPTS_MAX];
-    struct stat s;
-    int err = ERR_NOT_FOUND;
+    glob_t library;
+    struct buf looked;
     uint32_t found = 0;
-    uint32_t count = (uint32_t) u64_min(library->gl_pathc, COMPARE_SCRIPTS_MAX);
-    bool exists = stat(word, &s) == 0;
-    if (exists && !S_ISDIR(s.st_mode)) {
-        *ret_path = process_text("%s%s", word, point);
-        return OK;
-    }
+    find_library(true, &library, &looked);
+    uint32_t count = (uint32_t) u64_min(library.gl_pathc, COMPARE_SCRIPTS_MAX);
     for (uint32_t i = 0; i < count; i++) {
-        names[i] = name_of(library->gl_pathv[i]);
-        found = strcmp(names[i], word) == 0 ? i + 1 : found;
+        names[i] = name_of(library.gl_pathv[i]);
+        found = strcmp(names[i], name) == 0 ? i + 1 : found;
     }
-    const char *meant = suggest(word, names, count);
+    const char *meant = suggest(name, names, count);
     if (found > 0) {
-        *ret_path = process_text("%s%s", library->gl_pathv[found - 1], point);
-        err = OK;
-    } else if (exists) {
-        ERR_IGNORE(buf_printf(error, "%s is a folder; name the scripts in it", word));
+        *ret_path = process_text("%s%s", library.gl_pathv[found - 1], point);
+    } else if (access(name, F_OK) == 0) {
+        text_add(error, "%s is a folder; name the scripts in it", name);
     } else if (meant != NULL) {
-        ERR_IGNORE(buf_printf(error, "%s: there is no such file or script; did you mean %s?", word,
-                              meant));
+        text_add(error, "%s: there is no such file or script; did you mean %s?", name, meant);
     } else {
-        ERR_IGNORE(buf_printf(error,
-                              "%s: there is no such file, and no script of that name in %.*s", word,
-                              (int) looked->size, (const char *) looked->data));
+        text_add(error, "%s: there is no such file, and no script of that name in %.*s", name,
+                 (int) looked.size, (const char *) looked.data);
     }
     for (uint32_t i = 0; i < count; i++) {
         free((char *) names[i]);
     }
-    return err;
+    globfree(&library);
+    buf_release(&looked);
+    return found > 0 ? OK : ERR_NOT_FOUND;
 }
 
 int library_find(const char *word, char **ret_path, struct buf *error)
 {
-    glob_t library;
-    struct buf looked;
+    struct stat s;
+    int err = OK;
     char *file = series_file(word);
-    buf_init(&looked, 8 * PATH_TEXT_MAX);
-    find_library(true, &library, &looked);
-    int err = find_word(file, &library, &looked, word + strlen(file), ret_path, error);
-    globfree(&library);
-    buf_release(&looked);
+    if (stat(file, &s) == 0 && !S_ISDIR(s.st_mode)) {
+        *ret_path = xstrdup(word);
+    } else {
+        err = find_built_in(file, ret_path, word + strlen(file), error);
+    }
     free(file);
     return err;
 }
@@ -187,7 +182,6 @@ int library_load(char *const *words, uint32_t count, struct compare_script **ret
     glob_t library;
     struct buf looked;
     int err = OK;
-    buf_init(&looked, 8 * PATH_TEXT_MAX);
     find_library(false, &library, &looked);
     if (library.gl_pathc > 0) {
         qsort((void *) library.gl_pathv, library.gl_pathc, sizeof *library.gl_pathv, by_name);
@@ -202,11 +196,9 @@ int library_load(char *const *words, uint32_t count, struct compare_script **ret
     }
     for (uint32_t i = 0; err == OK && i < wanted; i++) {
         char *path = NULL;
-        if (count > 0) {
-            err = library_find(words[i], &path, error);
-        }
+        err = library_find(count > 0 ? words[i] : library.gl_pathv[i], &path, error);
         if (err == OK) {
-            err = load(count > 0 ? path : library.gl_pathv[i], *ret_scripts, ret_count, error);
+            err = load(path, *ret_scripts, ret_count, error);
         }
         free(path);
     }

@@ -20,16 +20,6 @@
 
 enum { CONFIG_TEXT_MAX = 1 << 16 };
 
-static const char *option_word(enum scenario_option option)
-{
-    static const char *const words[] = {
-#define X(name, word, ...) [OPTION_##name] = (word),
-        SCENARIO_OPTION_MAP(X)
-#undef X
-    };
-    return words[option];
-}
-
 /* The row of the configuration for an option; NULL: there is none. */
 static const struct config_key *option_key(enum scenario_option option)
 {
@@ -61,7 +51,7 @@ static int option_number(const struct scenario *s, enum scenario_option option,
             ERR_IGNORE(buf_printf(error,
                                   "option %s is %" PRIu64 " us: processes are configured in "
                                   "whole milliseconds",
-                                  option_word(option), number));
+                                  scenario_option_words[option], number));
             return ERR_UNSUPPORTED;
         }
         number /= 1000;
@@ -70,7 +60,8 @@ static int option_number(const struct scenario *s, enum scenario_option option,
         ERR_IGNORE(
             buf_printf(error,
                        "option %s is %" PRIu64 ": %s.%s of a process takes %" PRIu64 " to %" PRIu64,
-                       option_word(option), number, key->section, key->key, key->min, key->max));
+                       scenario_option_words[option], number, key->section, key->key, key->min,
+                       key->max));
         return ERR_UNSUPPORTED;
     }
     *ret_number = number;

@@ -53,6 +53,12 @@ static const struct {
     {HINT_REST, {"prioritize"}, "name the priority, as in `prioritize 2 as 3`"},
 };
 
+const char *const scenario_option_words[SCENARIO_OPTIONS] = {
+#define X(name, text, ...) text,
+    SCENARIO_OPTION_MAP(X)
+#undef X
+};
+
 /* The key that stands for an option. NULL: none. */
 static const char *const KEYS[SCENARIO_OPTIONS] = {
     [OPTION_ELECTION] = "election_ms",
@@ -114,19 +120,14 @@ const char *scenario_option_setting(enum scenario_option option)
 
 const char *scenario_option_meant(struct bytes word)
 {
-    static const char *const words[] = {
-#define X(name, text, ...) text,
-        SCENARIO_OPTION_MAP(X)
-#undef X
-    };
     char text[FIELD_TEXT_MAX];
     (void) snprintf(text, sizeof text, "%.*s", (int) word.size, (const char *) word.data);
     const char *dot = strrchr(text, '.');
     const char *key = dot != NULL ? dot + 1 : text;
     for (uint32_t i = 0; i < SCENARIO_OPTIONS; i++) {
         if (KEYS[i] != NULL && strcmp(KEYS[i], key) == 0) {
-            return words[i];
+            return scenario_option_words[i];
         }
     }
-    return suggest(key, words, SCENARIO_OPTIONS);
+    return suggest(key, scenario_option_words, SCENARIO_OPTIONS);
 }

@@ -18,6 +18,9 @@ enum hint_place {
 /* Returns static advice for an error message, or NULL if there is none for this word. */
 const char *scenario_hint(enum hint_place place, struct bytes word);
 
+/* These are the names of the options in a script. */
+extern const char *const scenario_option_words[SCENARIO_OPTIONS];
+
 /* Returns the key of a node's configuration that an option stands for, or NULL. */
 const char *scenario_option_setting(enum scenario_option option);
 

@@ -1,17 +1,220 @@
 /*
- * series.c - loads the points of a script. lists.c writes the text of each.
+ * series.c - writes the text of each point of a script, and parses it like any other script.
  */
 #include "lab/scenario/series/series.h"
 
+#include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "base/text/shell.h"
+#include "base/text/text.h"
 #include "base/text/unicode.h"
 #include "lab/scenario/scenario_field.h"
-#include "lab/scenario/series/lists.h"
+
+struct value_list {
+    struct bytes before, after; /* These are the parts of its line outside of its braces. */
+    char values[SERIES_POINTS_MAX][SCENARIO_VALUE_MAX];
+    uint32_t count;
+    uint32_t bare_commas; /* This many commas have no blank after them. */
+};
+
+/* The first word of a line and the word before its list name the axis. "" stands for any line. */
+static const struct {
+    const char *line, *word, *title;
+} AXES[] = {
+    {"", "election", "election timeout"}, {"", "heartbeat", "heartbeat interval"},
+    {"", "loss", "packet loss"},          {"network", "delay", "one-way delay"},
+    {"", "for", "length of the fault"},   {"", "at", "time of the fault"},
+    {"", "nodes", "number of nodes"},     {"", "clients", "number of clients"},
+    {"", "value", "value size"},          {"clients", "rate", "offered calls per second"},
+    {"mix", "get", "gets in the mix"},    {"mix", "put", "puts in the mix"},
+};
+
+/* These units may be a word of their own. */
+static const char *const UNITS[] = {"us",  "ms",  "s",         "%",
+                                    "KiB", "MiB", "elections", "election-timeouts"};
+
+/* Returns the offset of the first of these characters, or the size of the text. */
+static size_t find(struct bytes text, size_t from, const char *characters)
+{
+    while (from < text.size &&
+           (text.data[from] == '\0' || strchr(characters, text.data[from]) == NULL)) {
+        from++;
+    }
+    return from;
+}
+
+/* Reads the list whose first brace is at `open`. */
+static int read_list(struct bytes line, size_t open, struct value_list *list, struct buf *error)
+{
+    size_t close = find(line, open + 1, "{}#");
+    if (line.data[open] != '{' || close == line.size || line.data[close] != '}') {
+        return scenario_error(error, "the braces do not match; write a list as {1,2,3}");
+    }
+    *list = (struct value_list) {.before = bytes_of(line.data, open),
+                                 .after = bytes_after(line, close + 1)};
+    for (size_t from = open + 1; from <= close;) {
+        size_t to = find(line, from, ",}");
+        struct bytes value = unicode_trim(bytes_of(line.data + from, to - from));
+        if (list->count == SERIES_POINTS_MAX) {
+            return scenario_error(error, "a list has at most %d values", SERIES_POINTS_MAX);
+        }
+        if (value.size == 0 || value.size >= SCENARIO_VALUE_MAX) {
+            return scenario_error(error, "value %u of the list is %s", list->count + 1,
+                                  value.size == 0 ? "missing" : "too long");
+        }
+        list->bare_commas += list->count > 0 && value.data == line.data + from;
+        memcpy(list->values[list->count++], value.data, value.size);
+        from = to + 1;
+    }
+    return OK;
+}
+
+/* A leading zero is refused, because it is usually the rest of a number such as 1,000. */
+static bool is_plain_number(const char *text)
+{
+    char *end;
+    const char *digits = text + (text[0] == '-');
+    (void) strtod(text, &end);
+    bool decimal = *end == '\0' && digits[strspn(digits, "0123456789.")] == '\0';
+    return decimal && !(digits[0] == '0' && isdigit(digits[1]));
+}
+
+/* Returns whether a digit or a decimal point adjoins the braces. Two points make a range. */
+static bool is_inside_number(const struct value_list *list)
+{
+    struct bytes before = list->before;
+    struct bytes after = list->after;
+    int last = before.size > 0 ? before.data[before.size - 1] : ' ';
+    int next = after.size > 0 ? after.data[0] : ' ';
+    bool ends_range = before.size > 1 && before.data[before.size - 2] == '.';
+    bool begins_range = bytes_has_prefix(after, bytes_str(".."));
+    if (isdigit(last) || isdigit(next)) {
+        return true;
+    }
+    return (last == '.' && !ends_range) || (next == '.' && !begins_range);
+}
+
+static int check_axis(const struct value_list *list, struct buf *error)
+{
+    if (is_inside_number(list)) {
+        return scenario_error(error, "write all digits of each number inside the list");
+    }
+    if (list->bare_commas > 0 && list->bare_commas < list->count - 1) {
+        return scenario_error(error, "only some commas of the list have a blank after them, so the "
+                                     "others may be part of a number; write 1.5 or 1500, and space "
+                                     "all commas alike");
+    }
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (!is_plain_number(list->values[i])) {
+            return reader_bad(&(struct reader) {.error = error}, bytes_str(list->values[i]),
+                              "the first list takes plain numbers with commas between them, and "
+                              "their unit follows it, as in {500,1000}ms");
+        }
+        for (uint32_t k = 0; k < i; k++) {
+            if (strtod(list->values[k], NULL) == strtod(list->values[i], NULL)) {
+                return scenario_error(error, "the first list has %s twice", list->values[i]);
+            }
+        }
+    }
+    return OK;
+}
+
+static void name_axis(const struct value_list *list, struct scenario_point *p)
+{
+    struct reader r = {0};
+    struct bytes title = unicode_trim(list->before);
+    struct bytes unit = {list->after.data, 0};
+    ERR_IGNORE(reader_split(&r, list->before)); /* The parser reports a line that is too long. */
+    for (size_t i = 0; i < ARRAY_SIZE(AXES) && r.count > 0; i++) {
+        if ((AXES[i].line[0] == '\0' || word_is(r.words[0], AXES[i].line)) &&
+            word_is(r.words[r.count - 1], AXES[i].word)) {
+            title = bytes_str(AXES[i].title);
+        }
+    }
+    ERR_IGNORE(reader_split(&r, list->after));
+    for (size_t i = 0; i < ARRAY_SIZE(UNITS) && r.count > 0; i++) {
+        if (r.words[0].data == list->after.data || word_is(r.words[0], UNITS[i])) {
+            unit = bytes_of(r.words[0].data, find(r.words[0], 0, ".+<,"));
+        }
+    }
+    (void) snprintf(p->axis, sizeof p->axis, "%.*s%s%.*s", (int) u64_min(title.size, 80),
+                    (const char *) title.data, unit.size > 0 ? ", " : "", (int) unit.size,
+                    (const char *) unit.data);
+    (void) snprintf(p->label, sizeof p->label, "%.23s%s%.*s", list->values[p->index],
+                    unit.size > 0 ? " " : "", (int) unit.size, (const char *) unit.data);
+}
+
+/* The first list becomes the axis, and all others must be as long. */
+static int take_list(const struct value_list *list, uint32_t line, struct scenario_point *p,
+                     struct buf *error)
+{
+    if (p->count == 0) {
+        ASSERT(p->index < list->count);
+        p->count = list->count;
+        p->line = line;
+        memcpy(p->value, list->values[p->index], sizeof p->value);
+        name_axis(list, p);
+        return check_axis(list, error);
+    }
+    if (list->count != p->count) {
+        return scenario_error(error,
+                              "all lists advance together, so this one needs %u values like that "
+                              "in line %u, and has %u",
+                              p->count, p->line, list->count);
+    }
+    return OK;
+}
+
+/* Adds the line to `out`, with each list replaced by its value at this point. */
+static int expand_line(struct bytes line, uint32_t number, struct buf *out,
+                       struct scenario_point *p, struct buf *error)
+{
+    struct reader r = {0};
+    struct value_list list = {0};
+    size_t copied = 0;
+    size_t from = 0;
+    ERR_IGNORE(reader_split(&r, line));
+    if (reader_peek(&r, "site") && r.count > 1) {
+        from = (size_t) (r.words[1].data - line.data) + r.words[1].size;
+    }
+    for (size_t at = find(line, from, "{}#"); at < line.size && line.data[at] != '#';
+         at = find(line, copied, "{}#")) {
+        if (read_list(line, at, &list, error) != OK || take_list(&list, number, p, error) != OK) {
+            return ERR_INVALID;
+        }
+        if (reader_peek(&r, "nodes")) {
+            p->nodes_line = number;
+        }
+        ERR_IGNORE(buf_append(out, line.data + copied, at - copied)); /* `out` has room for all. */
+        ERR_IGNORE(buf_printf(out, "%s", list.values[p->index]));
+        copied = line.size - list.after.size;
+    }
+    ERR_IGNORE(buf_append(out, line.data + copied, line.size - copied));
+    return buf_printf(out, "\n");
+}
+
+/* Replaces `out` with the text of the point at p->index, whose lines keep their numbers. */
+static int expand(struct bytes text, struct buf *out, struct scenario_point *p, struct buf *error)
+{
+    size_t before = error == NULL ? 0 : error->size;
+    buf_clear(out);
+    for (uint32_t number = 1; text.size > 0; number++) {
+        text_add(error, "line %u: ", number);
+        if (expand_line(unicode_next_line(&text), number, out, p, error) != OK) {
+            return ERR_INVALID;
+        }
+        if (error != NULL) {
+            buf_truncate(error, before);
+        }
+    }
+    return OK;
+}
 
 char *series_file(const char *word)
 {
@@ -40,29 +243,28 @@ static int add_point(struct series *s, struct bytes text, const struct scenario_
     return err;
 }
 
-int series_parse(struct bytes text, struct series *ret_series, struct buf *error)
+static int parse_points(struct bytes text, struct series *s, struct buf *error)
 {
     struct buf storage;
     struct buf expanded;
     struct bytes decoded;
     struct scenario_point point = {.count = 1};
     int err = OK;
-    *ret_series = (struct series) {0};
     buf_init(&storage, SIZE_MAX / 2);
     buf_init(&expanded, SIZE_MAX / 2);
     if (unicode_decode(text, &storage, &decoded) != OK) {
         err = scenario_error(error, UNICODE_MALFORMED);
     }
     for (uint32_t i = 0; i < point.count && err == OK; i++) {
-        err = lists_expand(decoded, i, &expanded, &point, error);
+        point = (struct scenario_point) {.index = i};
+        err = expand(decoded, &expanded, &point, error);
         if (err == OK) {
-            err =
-                add_point(ret_series, point.count > 0 ? buf_bytes(&expanded) : text, &point, error);
+            err = add_point(s, point.count > 0 ? buf_bytes(&expanded) : text, &point, error);
         }
     }
-    for (uint32_t i = 0; i < ret_series->count && point.count > 0; i++) {
-        for (uint32_t k = 0; k < ret_series->count; k++) {
-            ret_series->points[i].point.has_faults |= scenario_has_faults(&ret_series->points[k]);
+    for (uint32_t i = 0; i < s->count && point.count > 0; i++) {
+        for (uint32_t k = 0; k < s->count; k++) {
+            s->points[i].point.has_faults |= scenario_has_faults(&s->points[k]);
         }
     }
     buf_release(&expanded);
@@ -73,8 +275,7 @@ int series_parse(struct bytes text, struct series *ret_series, struct buf *error
 static int name_points(const struct series *s, const char *file, struct buf *error)
 {
     for (uint32_t i = 0; i < s->count; i++) {
-        ERR_IGNORE(scenario_error(error, "%s@%s", i == 0 ? shell_word(file).text : ", ",
-                                  s->points[i].point.value));
+        text_add(error, "%s@%s", i == 0 ? shell_word(file).text : ", ", s->points[i].point.value);
     }
     return ERR_INVALID;
 }
@@ -94,7 +295,7 @@ static int pick(const char *file, struct series *s, const char *value, struct bu
             return OK;
         }
     }
-    ERR_IGNORE(scenario_error(error, "it has no point @%.40s; its points are ", value));
+    text_add(error, "it has no point @%.40s; its points are ", value);
     return name_points(s, file, error);
 }
 
@@ -106,10 +307,10 @@ int series_load(const char *word, struct series *ret_series, struct buf *error)
     struct buf text;
     *ret_series = (struct series) {0};
     buf_init(&text, SCENARIO_TEXT_MAX);
-    ERR_IGNORE(scenario_error(error, "%s: ", file));
+    text_add(error, "%s: ", file);
     int err = scenario_read_file(file, &text, error);
     if (err == OK) {
-        err = series_parse(buf_bytes(&text), ret_series, error);
+        err = parse_points(buf_bytes(&text), ret_series, error);
     }
     if (err == OK && suffix[0] == '@') {
         err = pick(file, ret_series, suffix + 1, error);
@@ -146,7 +347,7 @@ int scenario_load(const char *path, struct scenario *ret_scenario, struct buf *e
     scenario_init(ret_scenario, NULL, 1);
     int err = series_load(path, &s, error);
     if (err == OK && s.count > 1) {
-        ERR_IGNORE(scenario_error(error, "this needs a single run, so name one point: "));
+        text_add(error, "this needs a single run, so name one point: ");
         err = name_points(&s, path, error);
     } else if (err == OK) {
         scenario_copy(ret_scenario, &s.points[0]);

@@ -2,7 +2,8 @@
  * series.h - a script with lists, such as `network loss {0,1,5}%`, stands for several scenarios.
  *
  * These are the points of a series. All lists advance together, and the first one is the axis.
- * FILE@5 names the point at which the axis has the value 5.
+ * FILE@5 names the point at which the axis has the value 5. Braces in a comment or in the name of a
+ * site are not a list.
  */
 #ifndef SYNOD_LAB_SCENARIO_SERIES_SERIES_H
 #define SYNOD_LAB_SCENARIO_SERIES_SERIES_H
@@ -19,10 +20,6 @@ struct series {
 
 /* Returns FILE of FILE@VALUE, or the whole word if a file has that name. The caller frees it. */
 char *series_file(const char *word);
-
-/* Parses and checks every point. The caller releases the series, also after an error.
- * Errors: ERR_INVALID, with the line and the cause. */
-MUST_USE int series_parse(struct bytes text, struct series *ret_series, struct buf *error);
 
 /* Reads all points of FILE, or the one that FILE@VALUE names. The caller releases the series, also
  * after an error. Errors: those of scenario_load. */
