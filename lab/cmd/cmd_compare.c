@@ -224,13 +224,10 @@ static void announce(const struct compare_options *o)
         seconds += count * (length + REAL_START_S);
     }
     if (o->classic || (o->brief && !o->run.real)) {
-        struct table t;
-        table_init(&t, o->classic ? CLASSIC_TEXT
-                                  : "`make compare` also takes REAL=1 (real processes), CLASSIC=1 "
-                                    "(no extensions to the papers) and ALL=1 (more situations). "
-                                    "For plots against a parameter, see docs/learn/series.md.");
-        table_text(&t, stderr, cmd_columns(), false);
-        table_release(&t);
+        const char *more = "`make compare` also takes REAL=1 (real processes), CLASSIC=1 "
+                           "(no extensions to the papers) and ALL=1 (more situations). "
+                           "For plots against a parameter, see docs/learn/series.md.";
+        table_paragraph(bytes_str(o->classic ? CLASSIC_TEXT : more), stderr, cmd_columns());
     }
     if (o->etcd != NULL) {
         (void) fprintf(stderr, "%s is etcd %s\n", o->etcd, o->etcd_version);

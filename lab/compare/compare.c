@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/text/shell.h"
+#include "base/text/text.h"
 #include "lab/compare/cost_run.h"
 #include "lab/compare/situation.h"
 
@@ -334,61 +335,42 @@ void compare_verdict(const struct compare_cell *cell, char text[COMPARE_VERDICT_
 
 /* ---- Commands ---- */
 
-/* Takes a command, and returns it with the flag that names etcd's program if it runs etcd. */
-static char *with_etcd(char *command, const struct compare_options *o,
-                       const struct engine_ops *engine)
+/* Returns the command `verb` for a script on an engine. `more` follows its seed. */
+static char *replay(const char *verb, struct input i, uint64_t seed, const char *more)
 {
-    if (engine != &etcd_engine) {
-        return command;
+    const struct compare_options *o = i.options;
+    struct buf text;
+    buf_init(&text, SIZE_MAX / 2);
+    text_add(&text, "%s %s%s", o->run.program, o->run.real ? "compare --real" : verb,
+             o->netns ? " --netns" : "");
+    if (o->store != NULL) {
+        text_add(&text, " --store %s", o->store);
     }
-    char *longer = process_text("%s --etcd %s", command, shell_word(o->etcd).text);
-    free(command);
-    return longer;
-}
-
-static struct shell_word script_words(const struct compare_options *o,
-                                      const struct compare_script *script)
-{
-    struct shell_word words = shell_word(script->path);
-    size_t size = strlen(words.text);
-    if (script->resized) {
-        (void) snprintf(words.text + size, sizeof words.text - size, " --nodes %u",
-                        script->scenario.nodes);
+    text_add(&text, " %s", shell_word(i.script->path).text);
+    if (i.script->resized) {
+        text_add(&text, " --nodes %u", i.script->scenario.nodes);
     }
-    size = strlen(words.text);
-    (void) snprintf(words.text + size, sizeof words.text - size, "%s",
-                    o->classic ? " --classic" : "");
-    return words;
+    text_add(&text, "%s --engine %s --seed %" PRIu64 "%s", o->classic ? " --classic" : "",
+             engine_name(i.engine), seed, more);
+    if (i.engine == &etcd_engine) {
+        text_add(&text, " --etcd %s", shell_word(o->etcd).text);
+    }
+    char *line = process_text("%.*s", (int) text.size, (const char *) text.data);
+    buf_release(&text);
+    return line;
 }
 
 char *compare_cell_command(const struct comparison *c, const struct compare_cell *cell)
 {
-    const struct compare_options *o = c->options;
-    const struct input input = {o, cell->script, cell->engine};
-    char *text = NULL;
-    int size =
-        asprintf(&text,
-                 "%s compare%s%s%s%s %s --engine %s --seed %" PRIu64 " --trials %u "
-                 "--no-output",
-                 o->run.program, o->run.real ? " --real" : "", o->netns ? " --netns" : "",
-                 o->store != NULL ? " --store " : "", o->store != NULL ? o->store : "",
-                 script_words(o, cell->script).text, engine_name(cell->engine),
-                 seed_of(&input, 0), o->run.trials);
-    ASSERT(size > 0);
-    return with_etcd(text, o, cell->engine);
+    const struct input input = {c->options, cell->script, cell->engine};
+    char more[64];
+    (void) snprintf(more, sizeof more, " --trials %u --no-output", c->options->run.trials);
+    return replay("compare", input, seed_of(&input, 0), more);
 }
 
 char *compare_trial_command(const struct compare_options *o, const struct compare_script *script,
                             const struct engine_ops *engine, uint64_t seed)
 {
-    char *text = NULL;
-    int size =
-        asprintf(&text, "%s %s%s%s%s %s --engine %s --seed %" PRIu64 "%s", o->run.program,
-                 o->run.real ? "compare --real" : "run --scenario",
-                 o->netns ? " --netns" : "",
-                 o->store != NULL ? " --store " : "", o->store != NULL ? o->store : "",
-                 script_words(o, script).text, engine_name(engine), seed,
-                 o->run.real ? " --trials 1" : "");
-    ASSERT(size > 0);
-    return with_etcd(text, o, engine);
+    const struct input input = {o, script, engine};
+    return replay("run --scenario", input, seed, o->run.real ? " --trials 1" : "");
 }

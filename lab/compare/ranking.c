@@ -328,15 +328,11 @@ void ranking_release(struct ranking *r)
 
 void ranking_text(const struct ranking *r, FILE *out, uint32_t width, bool colour)
 {
-    struct table paragraph; /* a table without columns is its note, broken into lines */
     for (uint32_t i = 0; i < r->matches_count; i++) {
         table_text(&r->matches[i], out, width, colour);
         (void) fputc('\n', out);
     }
-    table_init(&paragraph, NULL);
-    table_note(&paragraph, "%.*s", (int) r->method.size, (const char *) r->method.data);
-    table_text(&paragraph, out, width, colour);
-    table_release(&paragraph);
+    table_paragraph(buf_bytes(&r->method), out, width);
 }
 
 static void matches_json(const struct ranking *r, struct json *j)

@@ -59,16 +59,6 @@ const struct situation_put situation_puts[] = {{"3 nodes, at leader", 3, true},
                                                {"5 nodes, at leader", 5, true},
                                                {0}};
 
-const char *const situation_loads[] = {"busy-writers-1",
-                                       "busy-writers-4",
-                                       "busy-writers-16",
-                                       "busy-writers",
-                                       "busy-writers-256",
-                                       "busy-writers-1024",
-                                       NULL};
-const char *const situation_narrow_loads[] = {"narrow-links-16", "narrow-links-64",
-                                              "narrow-links-256", "narrow-links-1024", NULL};
-
 static bool is_wanted(const struct row *row, const struct compare_options *o)
 {
     switch (row->kind) {

@@ -22,10 +22,6 @@ struct situation_put {
 };
 extern const struct situation_put situation_puts[];
 
-/* The scripts of the pictures of latency against throughput, by rising load. NULL ends each. */
-extern const char *const situation_loads[];
-extern const char *const situation_narrow_loads[];
-
 enum situation_kind {
     SITUATION_PLAIN, /* This is a row of the standard screen. */
     SITUATION_BUSY,  /* Throughput means something only on real processes. */

@@ -19,6 +19,12 @@ function titleOf(engine) {
     return ["Basic Paxos", "Multi-Paxos", "Raft", engine][colourOf(engine)];
 }
 
+/* Multi-Paxos is dashed, because its line would hide that of Raft. */
+function lineOf(engine, points) {
+    return {name: titleOf(engine), colour: colourOf(engine), points,
+            dashed: engine === "multipaxos"};
+}
+
 function withTitles(table) {
     return table && {...table, columns: table.columns.map(c => ({...c, title: titleOf(c.title)}))};
 }
@@ -47,10 +53,7 @@ function pictureOf({about, marks, engines}) {
         about: `${about} The lines are means of the trials, and their peaks are a backlog.`,
         x: {title: "time", time: true, min: Object.values(engines).flat()[0]?.[0]},
         y: {title: "answered operations per second", min: 0},
-        /* Multi-Paxos is dashed, because its line would hide that of Raft. */
-        series: Object.entries(engines).map(([engine, points]) => ({
-            name: titleOf(engine), colour: colourOf(engine), points,
-            dashed: engine === "multipaxos"}))
+        series: Object.entries(engines).map(([engine, points]) => lineOf(engine, points))
     };
 }
 
@@ -64,9 +67,8 @@ function loadsChart(loads, where, simulated) {
                           : " The runs are too short to rank real processes."),
         x: {title: "puts per second", min: 0},
         y: {title: "median latency of a put", time: true, min: 0},
-        series: Object.entries(loads).map(([engine, points]) => ({
-            name: titleOf(engine), colour: colourOf(engine), dashed: engine === "multipaxos",
-            points: points.map(load => [load.throughput, load.put_p50_us])}))
+        series: Object.entries(loads).map(([engine, points]) =>
+            lineOf(engine, points.map(load => [load.throughput, load.put_p50_us])))
     };
 }
 

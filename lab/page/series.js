@@ -32,7 +32,6 @@ function needsLog(values, ratio = LOG_RATIO) {
  */
 function engineSeries(scripts, e, word) {
     const {engine} = scripts[0].engines[e];
-    const style = {colour: colourOf(engine), dashed: engine === "multipaxos"};
     /** @param {string} caveat */
     const pointsWith = caveat => scripts.map(({series: {value}, engines: {[e]: cell}}) => {
         const m = cell.measures[word];
@@ -40,10 +39,10 @@ function engineSeries(scripts, e, word) {
             : [value, m.mean, Math.max(m.mean_low ?? m.min, 0), m.mean_high ?? m.max];
     });
     const caveats = new Set(scripts.map(script => script.engines[e].caveat).filter(Boolean));
-    return [{...style, name: titleOf(engine), points: pointsWith(undefined)},
+    return [lineOf(engine, pointsWith(undefined)),
             ...[...caveats].map(caveat => ({
-                ...style, name: `${titleOf(engine)}, ${caveat}`, crosses: true,
-                points: pointsWith(caveat).filter(([, y]) => y !== null)}))];
+                ...lineOf(engine, pointsWith(caveat).filter(([, y]) => y !== null)),
+                name: `${titleOf(engine)}, ${caveat}`, crosses: true}))];
 }
 
 /** @param {SeriesLine} series */

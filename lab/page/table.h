@@ -56,6 +56,8 @@ void table_note(struct table *t, const char *format, ...) __attribute__((format(
  * colours when `colour`. A block begins with the first column, and as many columns without numbers
  * behind it as it takes to tell rows apart. */
 void table_text(const struct table *t, FILE *out, uint32_t width, bool colour);
+/* Prints a text as the note of a table is printed, broken into lines. */
+void table_paragraph(struct bytes text, FILE *out, uint32_t width);
 /* As table.js describes it, which draws it. key NULL: the next element of an array. */
 void table_json(const struct table *t, struct json *j, const char *key);
 

@@ -42,8 +42,8 @@ static struct bytes take_line(struct bytes *text, uint32_t width)
         }
         end = word_ends ? i : end;
     }
-    struct bytes line = bytes_of(text->data + from, end - from);
-    *text = bytes_of(text->data + end, text->size - end);
+    struct bytes line = bytes_after(bytes_of(text->data, end), from);
+    *text = bytes_after(*text, end);
     return line;
 }
 
@@ -284,9 +284,8 @@ static void put_blocks(const struct table *t, FILE *out, uint32_t width, bool co
     free(b.widths);
 }
 
-static void put_words(FILE *out, const char *text, uint32_t width, const char *colour)
+static void put_words(FILE *out, struct bytes rest, uint32_t width, const char *colour)
 {
-    struct bytes rest = bytes_str(text == NULL ? "" : text);
     uint32_t limit = width == 0 ? UINT32_MAX : width;
     for (struct bytes line = take_line(&rest, limit); line.size > 0;
          line = take_line(&rest, limit)) {
@@ -295,11 +294,16 @@ static void put_words(FILE *out, const char *text, uint32_t width, const char *c
     }
 }
 
+void table_paragraph(struct bytes text, FILE *out, uint32_t width)
+{
+    put_words(out, text, width, NULL);
+}
+
 void table_text(const struct table *t, FILE *out, uint32_t width, bool colour)
 {
-    put_words(out, t->title, width, colour ? "1" : NULL);
+    put_words(out, bytes_str(t->title == NULL ? "" : t->title), width, colour ? "1" : NULL);
     if (t->columns_count > 0) {
         put_blocks(t, out, width, colour);
     }
-    put_words(out, t->note, width, NULL);
+    table_paragraph(bytes_str(t->note == NULL ? "" : t->note), out, width);
 }

@@ -314,15 +314,6 @@ static void say_advice(const struct ranking *r, struct buf *out)
     }
 }
 
-static void print_paragraph(struct bytes text, FILE *out, uint32_t width)
-{
-    struct table t;
-    table_init(&t, NULL); /* A table without columns is its note, broken into lines. */
-    table_note(&t, "%.*s", (int) text.size, (const char *) text.data);
-    table_text(&t, out, width, false);
-    table_release(&t);
-}
-
 /* Prints a table and an empty line, and releases the table. */
 static void print_table(struct table *t, FILE *out, uint32_t width, bool colour)
 {
@@ -336,7 +327,7 @@ static void print_sentences(struct bytes text, FILE *out, uint32_t width)
 {
     for (size_t from = 0, to = 1; to <= text.size; to++) {
         if (to == text.size || (text.data[to - 1] == '.' && text.data[to] == ' ')) {
-            print_paragraph(bytes_of(text.data + from, to - from), out, width);
+            table_paragraph(bytes_of(text.data + from, to - from), out, width);
             from = to;
         }
     }
@@ -361,10 +352,10 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
     }
     buf_init(&text, TEXT_MAX);
     say_throughput(r, &text);
-    print_paragraph(buf_bytes(&text), out, width);
+    table_paragraph(buf_bytes(&text), out, width);
     for (enum note note = 0; note < NOTES; note++) {
         if ((!standard || note == NOTE_UNEQUAL) && say_note(c, note, &text)) {
-            print_paragraph(buf_bytes(&text), out, width);
+            table_paragraph(buf_bytes(&text), out, width);
         }
     }
     buf_clear(&text);
@@ -372,7 +363,7 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
     print_sentences(buf_bytes(&text), out, width);
     buf_clear(&text);
     say_passed(c, &text);
-    print_paragraph(buf_bytes(&text), out, width);
+    table_paragraph(buf_bytes(&text), out, width);
     buf_release(&text);
 }
 
@@ -426,16 +417,19 @@ static void put_picture(const struct comparison *c, uint32_t script, struct json
     json_end_object(j);
 }
 
-/* Writes each engine's throughput and latency at each of these loads that was run. */
-static void put_loads(const struct comparison *c, const char *key, const char *const *names,
+/* Writes each engine's throughput and latency in those of the scripts FAMILY-1, FAMILY-4, ... that
+ * were run. The number is that of their clients, and only busy-writers has none for its 64. */
+static void put_loads(const char *key, const struct comparison *c, const char *family,
                       struct json *j)
 {
     const struct compare_options *o = c->options;
     json_begin_object(j, key);
     for (uint32_t e = 0; e < o->engines_count; e++) {
         json_begin_array(j, engine_name(o->engines[e]));
-        for (uint32_t i = 0; names[i] != NULL; i++) {
-            uint32_t s = situation_find(o, names[i]);
+        for (uint32_t clients = 1; clients <= SCENARIO_CLIENTS_MAX; clients *= 4) {
+            char name[TABLE_NUMBER_MAX];
+            (void) snprintf(name, sizeof name, "%s-%u", family, clients);
+            uint32_t s = situation_find(o, strcmp(name, "busy-writers-64") == 0 ? family : name);
             const struct compare_cell *cell = s < o->scripts_count ? compare_cell(c, s, e) : NULL;
             if (cell != NULL && ranking_obstacle(c, cell).word == NULL) {
                 json_begin_object(j, NULL);
@@ -496,7 +490,7 @@ void answer_json(const struct comparison *c, const struct ranking *r, struct jso
     if (pictured < c->options->scripts_count) {
         put_picture(c, pictured, j);
     }
-    put_loads(c, "loads", situation_loads, j);
-    put_loads(c, "narrow_loads", situation_narrow_loads, j);
+    put_loads("loads", c, "busy-writers", j);
+    put_loads("narrow_loads", c, "narrow-links", j);
     json_end_object(j);
 }
