@@ -244,8 +244,10 @@ static int run_points(const struct cmd_args *args, struct cmd_target target, str
     for (uint32_t i = 0; i < series.count && result >= 0; i++) {
         const struct scenario *s = &series.points[i];
         char *path = process_text("%s%s%s", file, scenario_is_point(s) ? "@" : "", s->point.value);
-        target.path = path;
-        result = worse_result(result, run_engines(args, target, r, error));
+        struct cmd_target point = target;
+        point.path = path;
+        point.engine = target.engine != NULL ? target.engine : s->engine;
+        result = worse_result(result, run_engines(args, point, r, error));
         free(path);
     }
     series_release(&series);

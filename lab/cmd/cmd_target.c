@@ -289,6 +289,9 @@ int cmd_target_of(struct cmd_target_words words, struct swarm_options swarm,
         struct series s;
         err = series_load(t.path, &s, error);
         t.engine = err == OK ? s.points[0].engine : NULL;
+        for (uint32_t i = 1; i < s.count; i++) { /* A list of engines leaves it to each point. */
+            t.engine = s.points[i].engine == t.engine ? t.engine : NULL;
+        }
         series_release(&s);
     }
     *ret_target = t;

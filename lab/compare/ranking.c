@@ -96,15 +96,18 @@ struct ranking_obstacle ranking_obstacle(const struct comparison *c,
     return (struct ranking_obstacle) {NULL, NULL};
 }
 
+static bool is_overloaded_point(const struct compare_cell *cell)
+{
+    return scenario_is_point(&cell->script->scenario) &&
+           (cell->overloaded > 0 || compare_lacks_clients(cell));
+}
+
 const char *ranking_caveat(const struct compare_cell *cell)
 {
-    if (!scenario_is_point(&cell->script->scenario)) {
-        return NULL;
-    }
-    if (cell->missed > 0) {
+    if (scenario_is_point(&cell->script->scenario) && cell->missed > 0) {
         return "red";
     }
-    return cell->overloaded > 0 || compare_lacks_clients(cell) ? "overloaded" : NULL;
+    return is_overloaded_point(cell) ? "overloaded" : NULL;
 }
 
 static struct stats_paired pair_up(const struct match *m, const struct situation *s)
@@ -197,7 +200,11 @@ static void add_row(struct match *m, const struct situation *s)
     (void) table_set(m->table, COLUMN_MEASURE, "%s",
                      compare_measure_title(m->c, s->script, s->measure));
     for (uint32_t side = 0; side < SIDES && why == NULL; side++) {
-        why = ranking_obstacle(m->c, compare_cell(m->c, s->script, m->engines[side])).why;
+        const struct compare_cell *cell = compare_cell(m->c, s->script, m->engines[side]);
+        why = ranking_obstacle(m->c, cell).why;
+        if (why == NULL && is_overloaded_point(cell) && s->measure != MEASURE_THROUGHPUT) {
+            why = "the point was overloaded";
+        }
     }
     if (why == NULL) {
         struct stats_paired p = pair_up(m, s);

@@ -115,6 +115,36 @@ def test_points_that_are_not_ordinary_are_marked():
     assert [cell.get("obstacle", cell.get("caveat")) for cell in cells] == [None, "red", "void", "overloaded"]
 
 
+def test_an_overloaded_point_is_ranked_only_by_throughput():
+    file = write("busy.fault", "length 1500ms warm-up 1s\nclients 8 rate {50,5000}\nmix put 1\n")
+    compare(file, "-e", "paxos,raft", "--trials", 6)
+    data = json.loads(Path(path("series.json")).read_text())
+    rows = [[cell["text"] for cell in row] for row in data["verdicts"][0]["rows"]]
+    assert [row[1] for row in rows if row[0] == "5000" and "overloaded" not in row[2]] == ["throughput"]
+    assert not any("overloaded" in row[2] for row in rows if row[0] == "50")
+    assert not re.search("faster puts[^,]*5000", data["answer"]["advice"])
+
+
+@pytest.mark.parametrize(
+    ("line", "when"),
+    [
+        ("nodes {3,5}", "after the warm-up"),
+        ("network loss {0,1}%", "after the warm-up"),
+        ("at 1200ms crash follower for {100,200}ms", "during a fault"),
+    ],
+)
+def test_the_screen_says_which_calls_count(line, when):
+    screen, _ = compare(write("s.fault", BRIEF + line), "-e", "raft", "--trials", 1)
+    assert f"Calls count if they begin {when}," in " ".join(screen.split())
+
+
+def test_run_gives_each_point_its_own_engine():
+    file = write("s.fault", BRIEF + "seed {1,2,3}\nengine {raft,paxos,raft}\n")
+    screen = expect(sim("run", file), GREEN).stdout
+    assert re.findall(r"(?m)^green +(\w+) .*@(\d)", screen) == [("raft", "1"), ("paxos", "2"), ("raft", "3")]
+    assert "--engine" not in screen.splitlines()[-1]
+
+
 @pytest.mark.parametrize("kind", ["get", "local"])
 def test_a_load_of_reads_shows_its_latency(kind):
     screen, _ = compare(write("reads.fault", f"{BRIEF}mix {kind} 1\n"), "-e", "raft", "--trials", 1)

@@ -243,9 +243,11 @@ void screen_faults(const struct ranking *r, struct table *t)
 {
     const struct compare_options *o = r->comparison->options;
     bool has_caveat = false;
+    bool has_fault = false;
     struct buf text;
     for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
         has_caveat |= ranking_caveat(&r->comparison->cells[i]) != NULL;
+        has_fault |= compare_trial(r->comparison, &r->comparison->cells[i], 0)->spans_count > 0;
     }
     buf_init(&text, TEXT_MAX);
     say_title(r, &text);
@@ -259,8 +261,8 @@ void screen_faults(const struct ranking *r, struct table *t)
     if (o->run.trials >= RANGE_RUNS_MIN && !situation_is_series(o)) {
         text_add(&text, "Pauses that vary widely show their range. ");
     }
-    text_add(&text,
-             "Calls count if they begin during a fault, at a node that can reach a majority.");
+    text_add(&text, "Calls count if they begin %s, at a node that can reach a majority.",
+             has_fault ? "during a fault" : "after the warm-up");
     if (situation_is_standard(o)) {
         text_add(&text, " They time out after 500 ms. The 2 of 5 include the leader, which in "
                         "Basic Paxos means node 1. A dash: nothing to measure.");
