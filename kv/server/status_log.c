@@ -165,6 +165,10 @@ static void log_configuration(struct status_log *l, const struct consensus_statu
         DIAG_INFO("configuration %u has started, engine %s", c->configuration,
                   engine_name(engine_by_id(c->engine)));
     }
+    if (begins(l, CONDITION_REMOVED)) {
+        DIAG_INFO("this node exits once a majority of the remaining voters has applied its "
+                  "removal; keep its data until then");
+    }
 }
 
 /* One line for each change of the leader or its epoch. */

@@ -246,6 +246,7 @@ def test_a_member_joins_restarts_and_leaves():
         refused([*join[:2], "--data-dir", os.path.join(c.dir, "second")], "was already used")
         member(c, "remove", "n2")
         assert n.wait() == OK and "the cluster has removed this node" in n.log()
+        assert [node.log().count("keep its data until then") for node in (c[1], n)] == [0, 1]
         refused([*join, *here], "has removed", "synod member add")
         serve(n, *member(c, *add))
         c.wait_ready(2)
