@@ -49,7 +49,7 @@ enum condition {
 #define CONDITION_BLOCKED_ADVICE                                                                   \
     "it heals if another node has an intact state; otherwise save its keys with "                  \
     "\"synod get --prefix '' --consistency s -w json\", in ranges around any damaged key that "    \
-    "its log names, or, if no login works, with 'synod dump state' on a copy of its directory; "   \
+    "its log names, or, if that fails, with 'synod dump state' on a copy of its directory; "       \
     "only then restart it, and if that does not help, restore a backup with "                      \
     "'synod snapshot restore'"
 
