@@ -557,7 +557,8 @@ int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entr
     } else if (!err_is_fatal(err)) {
         err = applier_loaded(&r->applier, err, entries);
     } else if (r->disk.status.log_deleted) {
-        err = OK; /* This process may hold the last copy, so the load stays open, as writes do. */
+        disk_monitor_load_lost(&r->disk); /* This process may hold the last copy, so it goes on. */
+        err = OK;
     }
     entry_list_release(entries);
     return fail_on(r, err);

@@ -107,21 +107,24 @@ def leave_node_3_behind(c):
 
 
 @pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
-def test_a_lagging_member_does_not_stop_the_last_copies(engine):
-    with Cluster(engine=engine, sections=settings(STORES[0])) as c:
+@pytest.mark.parametrize("store", STORES)
+def test_a_lagging_member_does_not_stop_the_last_copies(engine, store):
+    with Cluster(engine=engine, sections=settings(store)) as c:
         leave_node_3_behind(c)
         for i in 1, 2:
             delete(c[i].data_dir)
         c[3].start()
-        c[3].says("connected to node")
-        assert c.cli("get", "k", "--timeout=2s", node=3).returncode != OK  # It asks for the entries meanwhile.
+        for i in 1, 2:
+            c[i].says("log was deleted")
+        assert c.cli("put", "k", "lost", "--timeout=3s", node=3).returncode != OK  # It asks for the entries meanwhile.
         assert c.running() == [1, 2, 3]
         assert [c.get("k", node=i, serializable=True) for i in (1, 2)] == ["newest"] * 2
 
 
 @pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
-def test_a_lagging_member_catches_up_past_a_leader_without_a_log(engine):
-    with Cluster(engine=engine, sections=settings(STORES[0])) as c:
+@pytest.mark.parametrize("store", STORES)
+def test_a_lagging_member_catches_up_past_a_leader_without_a_log(engine, store):
+    with Cluster(engine=engine, sections=settings(store)) as c:
         leave_node_3_behind(c)
         node = c[1 if engine == "paxos" else c.wait_leader()]
         delete(Path(node.data_dir, "log"))

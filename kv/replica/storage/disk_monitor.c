@@ -40,8 +40,11 @@ static void watch_waits(struct disk_monitor *d)
     uint64_t flush_us = flusher->flushing ? ctx->now_us - flusher->since_us : 0;
     uint64_t state_us = u64_max(read_us, flush_us - u64_min(flush_us, tombstones_us(ctx->state)));
     /* A process that was paused has not yet seen what the disk has done meanwhile. */
-    const struct disk_report report = {.own_us = d->suspect ? state_us : 0,
-                                       .peers_us = peers_lag_us(d->members)};
+    struct disk_report report = {.own_us = d->suspect ? state_us : 0,
+                                 .peers_us = peers_lag_us(d->members)};
+    if (d->load_lost) {
+        report.own_us = UINT64_MAX;
+    }
     const struct disk_verdict verdict = consensus_disks(ctx->consensus, report);
     bool log = verdict.write_wait_us > stuck_us;
     bool hangs = d->suspect && (log || state_us > stuck_us);
@@ -135,4 +138,10 @@ void disk_monitor_damaged(struct disk_monitor *d, uint8_t damage)
         d->status.may_mend = false;
         d->damage_us = d->ctx->now_us;
     }
+}
+
+void disk_monitor_load_lost(struct disk_monitor *d)
+{
+    ASSERT(d->status.log_deleted);
+    d->load_lost = true;
 }

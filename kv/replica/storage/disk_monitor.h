@@ -25,6 +25,7 @@ struct disk_monitor {
     bool suspect;       /* a job was already too old in the last round of gossip */
     uint8_t damage;     /* bits of enum disk_damage */
     uint64_t damage_us; /* when `damage` last changed */
+    bool load_lost;     /* A load from the deleted log will never end. */
 };
 
 /* Updates `status` and context.degraded, and fails the open calls when the node begins to refuse.
@@ -32,6 +33,9 @@ struct disk_monitor {
 void disk_monitor_tick(struct disk_monitor *d);
 /* Implements replica_disk_damaged. */
 void disk_monitor_damaged(struct disk_monitor *d, uint8_t damage);
+/* Notes a load that stays open because the log is gone. A peer may be waiting for those entries, so
+ * from now on this node leaves the lead to others, as if its disk hung. */
+void disk_monitor_load_lost(struct disk_monitor *d);
 
 /* Returns the error for calls while status.refusing. Jobs on deleted or damaged files never end
  * either, but the disk is not to blame. */
