@@ -135,6 +135,22 @@ def test_a_lagging_member_catches_up_past_a_leader_without_a_log(engine, store):
         node.says("healing: node")
 
 
+def test_a_leader_without_a_log_stays_for_a_backup_if_nobody_can_succeed_it():
+    sections = settings("segments")
+    sections["timing"]["election_ms"] = 2000  # No election could succeed after the deletion.
+    with Cluster(engine="raft", sections=sections) as c:
+        leave_node_3_behind(c)
+        leader = c.wait_leader()
+        for i in 3 - leader, leader:
+            delete(c[i].data_dir)
+            c[i].says("log was deleted")
+        c[3].start()
+        wait_for(lambda: c.status()[3], "node 3 to listen")
+        assert c.cli("put", "k", "lost", "--timeout=5s", node=3).returncode != OK  # It asks for the entries meanwhile.
+        saved = synod("snapshot", "save", f"{c.dir}/backup", "--endpoints", c[leader].endpoint, "--timeout=20s")
+        assert saved.returncode == OK, saved.stderr
+
+
 def move_files(source, target, pattern="*"):
     target.mkdir(exist_ok=True)
     for path in source.glob(pattern):

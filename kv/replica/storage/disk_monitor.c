@@ -31,6 +31,20 @@ int disk_monitor_refusal(const struct disk_monitor *d)
     return d->status.log_deleted || d->status.blocked ? ERR_UNREADABLE : ERR_DISK_HANGS;
 }
 
+/* Whether the other voters with sound logs are a quorum. They need not have caught up. */
+static bool others_can_elect(const struct members *ms)
+{
+    uint64_t votes = 0;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct peer *peer = &ms->peers[i];
+        const bool sound = (peer->disk_flaws & DAMAGE_LOG) == 0;
+        if (peer->id != ms->ctx->self && sound && members_present(ms, peer)) {
+            votes |= peer->vote;
+        }
+    }
+    return quorum_reached(&ms->voters, votes);
+}
+
 static void watch_waits(struct disk_monitor *d)
 {
     struct context *ctx = d->ctx;
@@ -42,8 +56,10 @@ static void watch_waits(struct disk_monitor *d)
     /* A process that was paused has not yet seen what the disk has done meanwhile. */
     struct disk_report report = {.own_us = d->suspect ? state_us : 0,
                                  .peers_us = peers_lag_us(d->members)};
-    if (d->load_lost) {
-        report.own_us = UINT64_MAX;
+    /* The last copies need a leader for logins and backups. While this wait grows, peers that have
+     * lost their logs in the same accident report that. */
+    if (d->load_lost && others_can_elect(d->members)) {
+        report.own_us = u64_max(report.own_us, ctx->now_us - d->damage_us);
     }
     const struct disk_verdict verdict = consensus_disks(ctx->consensus, report);
     bool log = verdict.write_wait_us > stuck_us;

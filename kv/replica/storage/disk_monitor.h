@@ -34,7 +34,7 @@ void disk_monitor_tick(struct disk_monitor *d);
 /* Implements replica_disk_damaged. */
 void disk_monitor_damaged(struct disk_monitor *d, uint8_t damage);
 /* Notes a load that stays open because the log is gone. A peer may be waiting for those entries, so
- * from now on this node leaves the lead to others, as if its disk hung. */
+ * this node leaves the lead to the others as if its disk hung, provided that they can take it. */
 void disk_monitor_load_lost(struct disk_monitor *d);
 
 /* Returns the error for calls while status.refusing. Jobs on deleted or damaged files never end
