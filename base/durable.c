@@ -78,7 +78,10 @@ bool durable_write(struct durable_file file, struct bytes content)
 
 static ssize_t read_once(int fd, uint8_t *data, size_t size, uint64_t offset)
 {
-    const ssize_t got = TEMP_FAILURE_RETRY(pread(fd, data, size, (off_t) offset));
+    ssize_t got;
+    do {
+        got = pread(fd, data, size, (off_t) offset);
+    } while (got < 0 && errno == EINTR);
     if (got < 0 && errno == EBADMSG) { /* Some file systems report a wrong checksum this way. */
         errno = EIO;
     }
