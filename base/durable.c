@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/libc.h"
 #include "base/mem.h"
 
 static bool path_join(char ret_path[PATH_MAX], const char *path, const char *suffix)
@@ -78,10 +79,7 @@ bool durable_write(struct durable_file file, struct bytes content)
 
 static ssize_t read_once(int fd, uint8_t *data, size_t size, uint64_t offset)
 {
-    ssize_t got;
-    do {
-        got = pread(fd, data, size, (off_t) offset);
-    } while (got < 0 && errno == EINTR);
+    const ssize_t got = TEMP_FAILURE_RETRY(pread(fd, data, size, (off_t) offset));
     if (got < 0 && errno == EBADMSG) { /* Some file systems report a wrong checksum this way. */
         errno = EIO;
     }
