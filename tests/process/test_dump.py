@@ -4,10 +4,12 @@
 test_damage.py, here and in tests/crash, compares the verdict of a check with what a start does.
 """
 
+import fcntl
 import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import urllib.request
 from base64 import b64decode, b64encode
@@ -280,15 +282,17 @@ def test_drawings_of_files_that_are_torn_replaced_or_damaged():
             path.write_bytes(path.read_bytes() + b"\1\2\3\4" + bytes([100, 0, 1]) + b"x" * 13)
         assert [draw(db, "--versions"), draw(db, *first)] == drawn
 
-        # A pipe in place of the write-ahead file holds the lookup up, until its table is gone.
+        # A lease on the write-ahead file holds the lookup up, until its table is gone.
         shutil.copytree(db, old)
         c.start()
         assert c.cli("defrag").returncode == OK and not table.exists()
         c.kill()
-        (old / log.name).unlink()
-        os.mkfifo(old / log.name)
+        held = open(old / log.name, "wb")
+        fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)  # SIGIO would end this process.
+        fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_WRLCK)
         with subprocess.Popen([SYNOD, "dump", "leveldb", "--data-dir", old, *first], stdout=subprocess.PIPE) as slow:
-            with open(old / log.name, "wb"):
+            with held:
+                wait_for(lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) != fcntl.F_WRLCK, "the lookup to open the file")
                 shutil.rmtree(old)
                 shutil.copytree(db, old)
             assert slow.stdout.read().decode() == draw(db, *first)
