@@ -7,7 +7,7 @@ GEN_H := $(PROTOS:%.proto=$(GEN)/%.pb-c.h)
 
 # The build for libFuzzer leaves out what no fuzz target calls: half of the lines.
 UNUSED_fuzz := kv/bench/% kv/client/% kv/config/cli_options.c \
-               $(filter-out %/key_lines.c,$(call below,kv/cli,*.c)) \
+               $(filter-out %/key_lines.c %/terminal.c,$(call below,kv/cli,*.c)) \
                $(filter-out lab/sim/disk% lab/support/%,$(call below,lab,*.c))
 LEFT_OUT := $(MAINS) $(UNUSED_$(BUILD))
 
