@@ -56,8 +56,8 @@ static void watch_waits(struct disk_monitor *d)
     /* A process that was paused has not yet seen what the disk has done meanwhile. */
     struct disk_report report = {.own_us = d->suspect ? state_us : 0,
                                  .peers_us = peers_lag_us(d->members)};
-    /* The last copies need a leader for logins and backups. While this wait grows, peers that have
-     * lost their logs in the same accident report that. */
+    /* A lost load counts as a hung job only if another node can lead, because logins and backups
+     * need a leader. Until stuck_us has passed, peers can report that their logs are gone too. */
     if (d->load_lost && others_can_elect(d->members)) {
         report.own_us = u64_max(report.own_us, ctx->now_us - d->damage_us);
     }
