@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from commands import log_stores
+from slow_machine import scaled, unless_stalled
 from synod_cluster import OK, Cluster, LocalCluster, synod, wait_for
 
 STORES = log_stores()
@@ -135,10 +136,11 @@ def test_a_lagging_member_catches_up_past_a_leader_without_a_log(engine, store):
         node.says("healing: node")
 
 
-def test_a_leader_without_a_log_stays_for_a_backup_if_nobody_can_succeed_it():
+@scaled
+def test_a_leader_without_a_log_stays_for_a_backup_if_nobody_can_succeed_it(scale):
     sections = settings("segments")
-    sections["timing"]["election_ms"] = 2000  # No election could succeed after the deletion.
-    with Cluster(engine="raft", sections=sections) as c:
+    sections["timing"]["election_ms"] = 1000 * scale  # No election could succeed after the deletion.
+    with Cluster(engine="raft", sections=sections) as c, unless_stalled(scale / 2):
         leave_node_3_behind(c)
         leader = c.wait_leader()
         for i in 3 - leader, leader:
@@ -146,7 +148,8 @@ def test_a_leader_without_a_log_stays_for_a_backup_if_nobody_can_succeed_it():
             c[i].says("log was deleted")
         c[3].start()
         wait_for(lambda: c.status()[3], "node 3 to listen")
-        assert c.cli("put", "k", "lost", "--timeout=5s", node=3).returncode != OK  # It asks for the entries meanwhile.
+        # While this put waits, node 3 asks for the entries.
+        assert c.cli("put", "k", "lost", f"--timeout={2500 * scale}ms", node=3).returncode != OK
         saved = synod("snapshot", "save", f"{c.dir}/backup", "--endpoints", c[leader].endpoint, "--timeout=20s")
         assert saved.returncode == OK, saved.stderr
 
