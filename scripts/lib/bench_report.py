@@ -91,7 +91,7 @@ ROWS = (
     Row("... its longest lag", "put with an archiver", Figure("lag_seconds", " s"), None, 1, 0.5),
     Row("a full log: puts per second", "put on segments", RATE, FIRST),
     Row("... on LevelDB, against segments", "put on leveldb", RATE, "put on segments", 0.8, 0.8),
-    Row("... with 64 clients", "put of 64 clients", RATE, FIRST),
+    Row("... on segments, with 64 clients", "put of 64 clients", RATE, FIRST),
     Row("filling the log: puts of 12 kB per second", "fill on segments", RATE, FIRST),
     Row("... on LevelDB, against segments", "fill on leveldb", RATE, "fill on segments"),
     Row("puts per second with Basic Paxos, against this engine", "put with Basic Paxos", RATE, "put with a leader"),

@@ -42,7 +42,7 @@ MARKED = re.compile(r"(<!-- begin of the (summary|headlines|results) -->\n).*?(<
 def cell(report: Any, title: str, system: str, *, spread: bool) -> str:
     work, figure = ROWS[title]
     if system == "etcd" and work.endswith("leveldb"):
-        return "" if spread else cell(report, title.removesuffix(", log on LevelDB"), system, spread=False)
+        return cell(report, title.removesuffix(", log on LevelDB"), system, spread=spread)
     median = report.median(work, system, figure)
     if median is None:
         sys.exit(f'bench: these results lack "{title}" for {system}; run: scripts/bench summary')

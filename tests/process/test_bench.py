@@ -207,7 +207,7 @@ def test_script_writes_both_tables_of_the_manual_or_neither(tmp_path):
     error, (readme, page) = written()
     assert not error and "| etcd | Raft | Basic Paxos | Multi-Paxos |" in readme
     assert "| 256-byte gets | 1,000 | 4,000 | 2,000 (5 calls failed) | 3,000 |" in readme
-    assert "| 12 kB puts, log on LevelDB |  | 4,000/s ±10% | 2,000/s ±10% | 3,000/s ±10% |" in page
+    assert "| 12 kB puts, log on LevelDB | 1,000/s ±10% | 4,000/s ±10% | 2,000/s ±10% | 3,000/s ±10% |" in page
     for new, old in zip((readme, page), originals):
         assert re.split(r"<!-- \w+ of the \w+ -->", new)[::2] == re.split(r"<!-- \w+ of the \w+ -->", old)[::2]
     del runs["failover"]["paxos"]
