@@ -125,7 +125,9 @@ def test_a_lagging_member_does_not_stop_the_last_copies(engine, store):
 @pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
 @pytest.mark.parametrize("store", STORES)
 def test_a_lagging_member_catches_up_past_a_leader_without_a_log(engine, store):
-    with Cluster(engine=engine, sections=settings(store)) as c:
+    sections = settings(store)
+    sections["timing"]["disk_stuck_ms"] = 2000  # The leader gives way after this time, which Cluster would raise.
+    with Cluster(engine=engine, sections=sections) as c:
         leave_node_3_behind(c)
         node = c[1 if engine == "paxos" else c.wait_leader()]
         delete(Path(node.data_dir, "log"))
@@ -140,7 +142,8 @@ def test_a_lagging_member_catches_up_past_a_leader_without_a_log(engine, store):
 def test_a_leader_without_a_log_stays_for_a_backup_if_nobody_can_succeed_it(scale):
     sections = settings("segments")
     sections["timing"]["election_ms"] = 1000 * scale  # No election could succeed after the deletion.
-    with Cluster(engine="raft", sections=sections) as c, unless_stalled(scale / 2):
+    sections["timing"]["disk_stuck_ms"] = 1000 * scale
+    with Cluster(engine="raft", sections=sections) as c, unless_stalled(scale / 2, disk=True):
         leave_node_3_behind(c)
         leader = c.wait_leader()
         for i in 3 - leader, leader:
@@ -148,8 +151,8 @@ def test_a_leader_without_a_log_stays_for_a_backup_if_nobody_can_succeed_it(scal
             c[i].says("log was deleted")
         c[3].start()
         wait_for(lambda: c.status()[3], "node 3 to listen")
-        # While this put waits, node 3 asks for the entries.
-        assert c.cli("put", "k", "lost", f"--timeout={2500 * scale}ms", node=3).returncode != OK
+        # Node 3 asks for the entries meanwhile. Giving way would take disk_stuck_ms and one election timeout.
+        assert c.cli("put", "k", "lost", f"--timeout={3 + 2 * scale}s", node=3).returncode != OK
         saved = synod("snapshot", "save", f"{c.dir}/backup", "--endpoints", c[leader].endpoint, "--timeout=20s")
         assert saved.returncode == OK, saved.stderr
 
