@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -22,6 +23,11 @@ int store_check_files(struct store *s, struct error *error)
 void store_flush(struct store *s)
 {
     ERR_IGNORE(store_guard(s, STORE_GUARD_FLUSH, NULL)); /* The next open judges the files. */
+}
+
+bool store_blames_write_ahead_file(const struct error *error)
+{
+    return strstr(error->cause, ".log ") != NULL;
 }
 
 int store_guard(struct store *s, enum store_guard_level level, struct error *error)

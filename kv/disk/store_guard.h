@@ -20,6 +20,10 @@ MUST_USE int store_check_files(struct store *s, struct error *error);
 /* Moves the write buffer into a table if that is safe, so that no row needs a write-ahead file. */
 void store_flush(struct store *s);
 
+/* Whether this error of a scrub is about a write-ahead file. The store may be moving that file's
+ * rows into a table just now, and store_check_files sees only the file that follows it. */
+bool store_blames_write_ahead_file(const struct error *error);
+
 /* ---- For store implementations ---- */
 
 /* Calls store_ops.guard with the lock that `level` needs. A store uses it for those inside it. */

@@ -275,6 +275,22 @@ static uint64_t end_round(struct scrubber *c)
     return c->hurries || damage_of(c) != 0 ? u64_min(pause_us, SOON_US) : pause_us;
 }
 
+/* Returns why the damage that the last step has found may soon be gone, or NULL. */
+static const char *reason_to_look_again(const struct scrubber *c)
+{
+    if (c->step.err != ERR_CORRUPT || c->misses >= MISSES_MAX) {
+        return NULL;
+    }
+    if (c->step.away) {
+        return "a folder is missing";
+    }
+    const bool is_new = c->part != PART_FILES && c->damage[c->part - PART_LOG][0] == '\0';
+    if (is_new && store_blames_write_ahead_file(&c->step.error)) {
+        return "a *.log file is missing or damaged";
+    }
+    return NULL;
+}
+
 void scrubber_end_step(struct scrubber *c)
 {
     const struct server_options *o = c->context->options;
@@ -285,10 +301,11 @@ void scrubber_end_step(struct scrubber *c)
     c->rebuilds = c->step.rebuilds;
     const uint64_t rate = u64_max(o->scrub_rate, c->hurries ? HURRY_BYTES_PER_SECOND : 1);
     uint64_t wait_us = c->step.bytes * SECOND_US / rate;
-    if (c->step.err == ERR_CORRUPT && c->step.away && c->misses < MISSES_MAX) {
-        c->misses++; /* A folder that vanishes for a moment is no damage, so the pass repeats. */
+    const char *reason = reason_to_look_again(c);
+    if (reason != NULL) {
+        c->misses++;
         wait_us = SECOND_US;
-        DIAG_INFO("a folder in %s is missing; the scrubber will look again", c->step.dir);
+        DIAG_INFO("%s in %s; the scrubber will look again", reason, c->step.dir);
     } else if (c->step.err != ERR_AGAIN) {
         c->misses = 0;
         end_part(c);

@@ -40,7 +40,7 @@ struct scrubber {
     struct server_context *context;
     uint64_t due_us; /* of the next step; UINT64_MAX while one is in flight, or scrubbing is off */
     bool stepping;   /* a step is in flight */
-    uint8_t misses;  /* This many passes in a row have found their folder missing. */
+    uint8_t misses;  /* This many passes in a row have found damage that may not last. */
     uint64_t rounds;
     uint64_t bytes;              /* scrubbed since the start */
     uint64_t round_begin;        /* the value of `bytes` when this round began */

@@ -7,7 +7,10 @@ import shlex
 import stat
 import time
 
+import pytest
+
 from load import Load, check, wait_for_entry
+from slow_machine import rerun_if_slow, within
 from synod_cluster import LOCAL, OK, Cluster, synod, wait_for
 
 STORAGE = {"log_write_buffer_bytes": 65536, "state_write_buffer_bytes": 65536, "flush_ms": 20,
@@ -53,6 +56,29 @@ def test_a_folder_that_vanishes_for_a_moment_is_no_damage():
         os.rename(state + ".away", state)
         rounds(c[1], 2)
         assert "found damage" not in c[1].log()
+
+
+def hide_the_older_write_ahead_file(folder):
+    """While LevelDB writes a full buffer to a table, it has two such files. After the rename, the older seems lost."""
+    with Cluster(nodes=1, sections={"storage": STORAGE | {"log": "leveldb"}}) as c:
+        c.start()
+        c.put("k", "v")
+        (older,) = glob.glob(os.path.join(c[1].data_dir, folder, "*.log"))
+        newer = os.path.join(c[1].data_dir, folder, "999999.log")
+        wait_for(lambda: os.path.getsize(older), "a row in the file")
+        with within(2):
+            os.rename(older, newer)
+            wait_for(lambda: re.search("will look again|found damage", c[1].log()), "the scrubber")
+            os.rename(newer, older)
+            rounds(c[1], 2)
+            assert "found damage" not in c[1].log()
+        os.rename(older, newer)
+        c[1].says("the scrubber has found damage")
+
+
+@pytest.mark.parametrize("folder", ["log", "state", "state/series"])
+def test_a_lost_write_ahead_file_is_damage_only_if_the_scrubber_keeps_missing_it(folder):
+    rerun_if_slow("the lost write-ahead file", lambda _: hide_the_older_write_ahead_file(folder))
 
 
 def test_flipped_bits_are_found_and_healed():
