@@ -355,10 +355,20 @@ struct disk_measure {
     /* The figures may lack this many bytes of entries: those that were on their way to the log when
      * the measurement began, and those that came while it ran. */
     uint64_t log_missed;
+    /* The bytes that all files together may take on each file system, or 0 if that is unknown. */
+    uint64_t capacity;
+    uint64_t log_capacity;
 };
+const struct disk_status *replica_disk_status(const struct replica *r);
 uint64_t replica_flushed_bytes(const struct replica *r);
 bool replica_disk_measure_due(const struct replica *r); /* at once, not after the usual second */
 void replica_disk_measured(struct replica *r, const struct disk_measure *disk);
+/* Reports how the driver's fetches advance, so that a slow disk is not taken for one that hangs. */
+struct read_progress {
+    uint64_t stalled_us; /* For this long, fetches have waited without any progress. */
+    uint64_t moved_us;   /* At this time, a slow fetch last made progress. */
+};
+void replica_reads_measured(struct replica *r, struct read_progress progress);
 /* Reports the resident memory of the process. Every few seconds is often enough. */
 void replica_memory_measured(struct replica *r, uint64_t resident_bytes);
 
@@ -388,6 +398,7 @@ struct replica_fetch {
     uint32_t count;
     uint32_t optional; /* the pump may leave out so many at the end, to save memory */
     bool heads_only;   /* The driver may answer with valid rows whose values are empty. */
+    _Atomic uint32_t *steps; /* The driver may set this to follow its progress (store_fetch.h). */
 };
 
 struct replica_view {
@@ -498,6 +509,7 @@ struct space_status {
     uint64_t disk_reserve;  /* so many of them the node needs to go on without puts */
     uint64_t disk_percent;  /* the node's files and the reserve, of its files and what is free */
     bool of_log_disk;       /* the three figures are those of the log's own disk, which is fuller */
+    bool crowded;           /* This voter lacks its reserve only because of other files. */
     bool declines_vote;     /* this observer would raise NOSPACE as a voter, so it stays one */
     uint64_t memory;        /* the bytes of memory that the state takes, without caches */
     uint64_t memory_max;    /* at this many, a voter raises NOSPACE; 0: memory is not watched */
@@ -511,11 +523,13 @@ struct space_status {
 /* As of the last round of gossip: see disk_monitor.h. */
 struct disk_status {
     uint64_t log_wait_us;   /* for so long writes of the log have waited, and none was done */
-    uint64_t state_wait_us; /* of a flush, or of a read that applying waits for */
+    uint64_t state_wait_us; /* of a flush, or of a read that makes no progress */
     const char *hangs;      /* which disk does: "log" or "state"; NULL: none */
     bool refusing;          /* Calls get the error of disk_monitor_refusal. */
     bool log_deleted;       /* See replica_log_deleted. */
     bool blocked;           /* Damage has stopped applying or flushing until a restart. */
+    bool damaged;           /* The driver has reported damage. */
+    bool sound_peer;        /* A peer serves clients, and knows of no damage in its state. */
     bool may_mend; /* the cluster can do without what is damaged here: the pump ends this life */
 };
 

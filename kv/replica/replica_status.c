@@ -84,6 +84,11 @@ struct answer_feeder *replica_answer_feeder(struct replica *r)
     return &r->answers;
 }
 
+const struct disk_status *replica_disk_status(const struct replica *r)
+{
+    return &r->disk.status;
+}
+
 uint64_t replica_flushed_bytes(const struct replica *r)
 {
     return r->flusher.flushed_bytes;

@@ -21,6 +21,7 @@ struct disk_monitor {
     struct verifier *verifier;
 
     struct disk_status status;
+    struct read_progress reads; /* See replica_reads_measured. */
     uint64_t lag_us;    /* how long the slower of this node's disks takes */
     bool suspect;       /* a job was already too old in the last round of gossip */
     uint8_t damage;     /* bits of enum disk_damage */
