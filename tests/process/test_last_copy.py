@@ -5,9 +5,6 @@ the states are the last copy of the data. Each cell of the table has to keep two
 - The steps that the messages name lead to a store with every key that still exists.
 """
 
-import base64
-import http.client
-import json
 import re
 import subprocess
 from pathlib import Path
@@ -15,8 +12,9 @@ from pathlib import Path
 import pytest
 
 from commands import log_stores
+from fault_table import b64, cells, fill, held, post, strike
 from load import BENCH
-from synod_cluster import OK, PATIENCE, ROOT, SYNOD, Cluster, synod, wait_for
+from synod_cluster import OK, ROOT, SYNOD, Cluster, synod, wait_for
 
 # Every key has to come back: from the files, from the node while it still runs, or not at all.
 DISK, MEMORY, GONE = "disk", "memory", "gone"
@@ -45,11 +43,10 @@ IN_CI = {
     ("tables_emptied", "leveldb", "term", 1),
 }
 # With "term" and "kill", the nodes run during the accident, and later get that signal.
-CELLS = sorted(
-    IN_CI
-    | {(a, store, when, 1) for a in ACCIDENTS for store in STORES for when in ("term", "kill", "stopped")}
-    | {(a, "segments", when, nodes) for a in ACCIDENTS for when, nodes in (("term", 3), ("stopped", 5))}
-)
+CELLS = [
+    *((a, store, when, 1) for a in ACCIDENTS for store in STORES for when in ("term", "kill", "stopped")),
+    *((a, "segments", when, nodes) for a in ACCIDENTS for when, nodes in (("term", 3), ("stopped", 5))),
+]
 
 COMMANDS = ["status", "why", "log", "log --from 1", "hash", "get a --prefix", "export", "snapshot save -"]
 ROUTES = re.findall(r'\{"(live/\w+)"', Path(ROOT, "kv/api/http/api_gateway.c").read_text())
@@ -62,20 +59,6 @@ def cluster(nodes, store):
     return Cluster(nodes=nodes, sections={"timing": {"gossip_ms": 50}, "limits": limits, "storage": storage})
 
 
-def b64(text):
-    return base64.b64encode(text.encode()).decode()
-
-
-def post(node, route, **body):
-    """Yields each message of the answer."""
-    connection = http.client.HTTPConnection(node.endpoint, timeout=PATIENCE)
-    try:
-        connection.request("POST", f"/v3/{route}", json.dumps(body))
-        yield from map(json.loads, connection.getresponse())
-    finally:
-        connection.close()
-
-
 def watch(node, key, **more):
     """Returns the first response with events, or the one that ends the watch."""
     answers = post(node, "watch", create_request={"key": b64(key), "start_revision": 2, **more})
@@ -84,46 +67,6 @@ def watch(node, key, **more):
 
 def compare(node, key, **more):
     return next(post(node, "kv/txn", compare=[{"key": b64(key), "target": "VALUE", "value": ""}], **more))
-
-
-def write(c, keys):
-    """Returns the last revision, once all states have it on disk."""
-    for key, value in keys.items():
-        header = next(post(c[1], "kv/put", key=b64(key), value=b64(value)))["header"]
-    index = c[1].metric("etcd_server_proposals_applied_total")
-    wait_for(lambda: all(c[i].metric("synod_state_durable_index") >= index for i in c.ids), "the flush")
-    return int(header["revision"])
-
-
-def fill(c, large=True):
-    """The old keys are then only in tables and value files, and the new ones in write buffers."""
-    old = {f"a-{i}": f"<a-{i}>" * (1000 if large and i == 7 else 1) for i in range(40)}
-    new = {f"b-{i}": "new" for i in range(3)}
-    c.start()
-    write(c, old)
-    wait_for(lambda: all(c[i].metric("synod_log_first_index") > 12 for i in c.ids), "the trim")
-    c.stop()
-    c.start()
-    return old | new, write(c, new)
-
-
-def held(node):
-    answer = next(post(node, "kv/range", key=b64("a"), range_end=b64("c"), serializable=True))
-    return {
-        base64.b64decode(kv["key"]).decode(): base64.b64decode(kv["value"]).decode() for kv in answer.get("kvs", [])
-    }
-
-
-def strike(node, command):
-    if not command.startswith("flip"):
-        # A running node may create or delete a file meanwhile, which fails the command.
-        wait_for(lambda: subprocess.call(command, shell=True, cwd=node.data_dir) == 0, "the accident")
-        return
-    _, text, pattern = command.split()
-    path = next(p for p in sorted(node.files(pattern)) if text.encode() in p.read_bytes())
-    with open(path, "r+b") as f:
-        f.seek(f.read().rindex(text.encode()))
-        f.write(b"=")
 
 
 def look(c):
@@ -191,10 +134,7 @@ def recovers(c, keys, revision):
     return False
 
 
-@pytest.mark.parametrize(
-    ("accident", "store", "when", "nodes"),
-    [pytest.param(*cell, marks=() if cell in IN_CI else pytest.mark.long) for cell in CELLS],
-)
+@pytest.mark.parametrize(("accident", "store", "when", "nodes"), cells(CELLS, IN_CI))
 def test_accident(accident, store, when, nodes):
     command, if_running, if_stopped = ACCIDENTS[accident]
     outcome = if_stopped if when == "stopped" else if_running
