@@ -326,6 +326,11 @@ void replica_disk_measured(struct replica *r, const struct disk_measure *disk)
     space_monitor_measured(&r->space, disk);
 }
 
+void replica_reads_measured(struct replica *r, struct read_progress progress)
+{
+    r->disk.reads = progress;
+}
+
 void replica_log_deleted(struct replica *r)
 {
     r->disk.status.log_deleted = true;
