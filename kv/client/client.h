@@ -18,6 +18,10 @@
  * Once an attempt of a write has stayed without an answer, every failure of that write is
  * `unknown`, whatever a later attempt is told.
  *
+ * A node that has failed a call is avoided: calls for any endpoint go to the one whose last failure
+ * is longest ago. Answers to other calls do not change that order, because a node with a bad disk
+ * still answers many. A call for one endpoint never moves, but its failure counts, too.
+ *
  * Without `retry`, no server sees a call twice. Only a call for any endpoint that HTTP/2 proves
  * unseen goes on to the next one, as in gRPC's own libraries. Calls return to the first endpoint
  * as soon as it is back, so that a restart does not change how a load is spread.
@@ -183,6 +187,9 @@ MUST_USE int client_send(struct client *c, uint64_t call, struct blob *message);
 
 /* Drops a call: no more callbacks. A write may be applied all the same. One that ended is legal. */
 void client_cancel(struct client *c, uint64_t call);
+
+/* Counts a failure of this endpoint that only the caller can see, such as a stalled stream. */
+void client_avoid(struct client *c, int32_t endpoint);
 
 /* Returns the index of the endpoint at which a call waits, or -1. */
 int32_t client_call_endpoint(const struct client *c, uint64_t call);

@@ -88,7 +88,7 @@ struct client_server {
     bool probing;
     bool logging_in;
     bool tries_clean;               /* the login in flight is client.clean_login */
-    bool silent;                    /* a call has timed out there, and no message has come since */
+    uint64_t last_failure;          /* client.failures when it last failed, or 0 if it never has */
     uint32_t failures;              /* to connect, in a row */
     char reason[CLIENT_REASON_MAX]; /* why the last connection ended */
     uint8_t failure;                /* the enum client_failure of `reason` */
@@ -110,7 +110,8 @@ struct client {
     struct rng rng;
     struct client_server servers[CLIENT_ENDPOINTS_MAX];
     uint32_t servers_count;
-    uint32_t current; /* server that is asked first */
+    uint32_t current;  /* server that is asked first, among those that have never failed */
+    uint64_t failures; /* counts the failures of all servers; it stays 0 without `retry` */
 
     uint64_t next_id;
     struct map ops;       /* by id; probes too */

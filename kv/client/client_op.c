@@ -300,11 +300,19 @@ void client_server_send(struct client_server *e)
     }
 }
 
+static bool is_better(const struct client_server *a, const struct client_server *b)
+{
+    if (a->last_failure != b->last_failure) {
+        return a->last_failure < b->last_failure;
+    }
+    return client_conn_grpc(b->conn) == NULL && client_conn_grpc(a->conn) != NULL;
+}
+
 /* The endpoint to try next, or -1: each was tried in this round. */
 static int32_t pick(const struct client_op *op)
 {
     const struct client *c = op->client;
-    int32_t first = -1;
+    int32_t best = -1;
     if (op->request.endpoint >= 0) {
         return (op->tried & client_bit(op->request.endpoint)) == 0 ? op->request.endpoint : -1;
     }
@@ -313,14 +321,11 @@ static int32_t pick(const struct client_op *op)
         if ((op->tried & client_bit(e)) != 0) {
             continue;
         }
-        if (client_conn_grpc(c->servers[e].conn) != NULL && !c->servers[e].silent) {
-            return e;
-        }
-        if (first < 0) {
-            first = e;
+        if (best < 0 || is_better(&c->servers[e], &c->servers[best])) {
+            best = e;
         }
     }
-    return first;
+    return best;
 }
 
 uint64_t client_backoff_us(struct client *c, uint32_t failures)
@@ -374,6 +379,7 @@ void client_op_move_on(struct client_op *op)
         op->login = 0;
     } else {
         op->tried |= client_bit(op->endpoint);
+        client_avoid(op->client, op->endpoint);
     }
     client_op_submit(op);
 }

@@ -21,11 +21,13 @@ static bool certainly_not_applied(const struct client_op *op, bool refused)
            (e->kind == SERVER_SYNOD && strcmp(op->text, REFUSAL_NO_LEADER) == 0);
 }
 
-/* New calls ask another endpoint first. */
-static void prefer_next(const struct client_server *e)
+void client_avoid(struct client *c, int32_t endpoint)
 {
-    struct client *c = e->client;
-    if (c->current == e->index) {
+    ASSERT(endpoint >= 0 && endpoint < (int32_t) c->servers_count);
+    if (c->options.retry) {
+        c->servers[endpoint].last_failure = ++c->failures;
+    }
+    if (c->current == (uint32_t) endpoint) {
         c->current = (c->current + 1) % c->servers_count;
     }
 }
@@ -40,16 +42,18 @@ static void attempt_failed(struct client_op *op, bool refused)
     if (op->request.write && !certainly_not_applied(op, refused)) {
         op->maybe = true;
     }
+    bool again = (c->options.retry && !op->request.once) || (refused && op->request.endpoint < 0);
+    if (again || c->options.retry) {
+        client_avoid(c, op->endpoint);
+    }
     if (op->late) {
         client_op_finish(op, CLIENT_TIMED_OUT, false);
         return;
     }
-    bool again = (c->options.retry && !op->request.once) || (refused && op->request.endpoint < 0);
     if (!again || op->probe || (op->maybe && e->kind == SERVER_ETCD)) {
         client_op_finish(op, CLIENT_REFUSED, false);
         return;
     }
-    prefer_next(e);
     op->tried |= client_bit(op->endpoint);
     client_op_submit(op);
 }
@@ -96,6 +100,9 @@ static void answered_no(struct client_op *op)
         return;
     case GRPC_DEADLINE_EXCEEDED:
     case GRPC_CANCELED:
+        if (op->client->options.retry) {
+            client_avoid(op->client, op->endpoint);
+        }
         client_op_finish(op, CLIENT_TIMED_OUT, op->request.write);
         return;
     default:
@@ -122,7 +129,6 @@ void client_on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *mess
     if (op == NULL) {
         return;
     }
-    op->client->servers[op->endpoint].silent = false;
     if (op->request.on_message != NULL) {
         stream_answered(op, message);
     } else if (op->result.message == NULL) {
@@ -159,7 +165,7 @@ void client_on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct by
         client_op_text(op, e->failure, bytes_str(e->reason)); /* says more than "lost" */
     }
     if (op->state == OP_STREAMING) {
-        prefer_next(e);
+        client_avoid(op->client, op->endpoint);
         client_op_finish(op, CLIENT_REFUSED, false);
     } else if (status == GRPC_OK) {
         op->result.status = GRPC_INTERNAL;
@@ -223,9 +229,8 @@ void client_op_timed_out(struct client_op *op)
         (void) snprintf(op->text, CLIENT_TEXT_MAX,
                         "an earlier attempt: %.400s; the last: no response", before);
     }
-    if (op->state == OP_SENT && op->client->options.retry) {
-        op->client->servers[op->endpoint].silent = true;
-        prefer_next(&op->client->servers[op->endpoint]);
+    if (op->state != OP_PAUSED && op->client->options.retry) {
+        client_avoid(op->client, op->endpoint);
     }
     if (op->state == OP_SENT) {
         op->result.status = GRPC_DEADLINE_EXCEEDED;
@@ -283,7 +288,7 @@ void client_on_down(void *ctx, bool was_up, enum client_failure failure, const c
     e->failures += !was_up;
     (void) snprintf(e->reason, sizeof e->reason, "%s", reason); /* a longer one is cut */
     e->failure = (uint8_t) failure;
-    prefer_next(e);
+    client_avoid(c, (int32_t) e->index);
     list_init(&waiting);
     list_splice_back(&waiting, &e->waiting);
     while (!list_empty(&waiting)) {

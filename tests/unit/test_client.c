@@ -130,7 +130,8 @@ static void on_done(void *ctx, const struct client_result *result)
     uv_stop(&loop); /* results come just before the loop would wait for input */
 }
 
-static uint64_t begin(bool write, uint64_t timeout_ms)
+/* A call for one endpoint is sent once. */
+static uint64_t begin_at(int32_t endpoint, bool write, uint64_t timeout_ms)
 {
     struct blob *empty = blob_new(0);
     struct client_request request = {
@@ -138,7 +139,8 @@ static uint64_t begin(bool write, uint64_t timeout_ms)
         .message = empty,
         .write = write,
         .timeout_ms = timeout_ms,
-        .endpoint = CLIENT_ANY,
+        .endpoint = endpoint,
+        .once = endpoint != CLIENT_ANY,
         .on_done = on_done,
         .ctx = &results[results_count++],
     };
@@ -147,6 +149,11 @@ static uint64_t begin(bool write, uint64_t timeout_ms)
     uint64_t call = client_call(client, &request);
     blob_unref(empty);
     return call;
+}
+
+static uint64_t begin(bool write, uint64_t timeout_ms)
+{
+    return begin_at(CLIENT_ANY, write, timeout_ms);
 }
 
 static void run(void)
@@ -190,6 +197,42 @@ TEST(test_client_read_goes_on_when_unavailable)
     assert_int_equal(results[0].r.endpoint, 1);
     assert_int_equal(results[0].r.attempts, 2);
     assert_int_equal(fake_etcd_call(servers[1], 0).session, 0); /* reads have no name */
+}
+
+/* The second round comes back to endpoints that have failed before. */
+TEST(test_client_avoids_the_endpoint_that_failed_last_although_it_answers_other_calls)
+{
+    const struct fake_answer failures[] = {no_leader, drop, silence};
+    for (size_t i = 0; i < ARRAY_SIZE(failures); i++) {
+        restart(SERVERS_MAX, true);
+        start_client();
+        for (uint32_t step = 0; step < 2 * SERVERS_MAX; step++) {
+            const uint32_t sick = step % SERVERS_MAX;
+            results_count = 0;
+            assert_int_equal(call(false)->endpoint, sick);
+            fake_etcd_then(servers[sick], failures[i]);
+            (void) begin_at((int32_t) sick, false, TIMEOUT_MS);
+            run_until_called(sick, fake_etcd_calls(servers[sick]) + 1);
+            pass(failures[i].action == FAKE_SILENCE ? TIMEOUT_MS : 0);
+            run();
+            assert_int_not_equal(results[1].r.outcome, CLIENT_OK);
+            assert_int_equal(results[1].r.endpoint, sick);
+            (void) begin_at((int32_t) sick, false, TIMEOUT_MS);
+            run();
+            assert_int_equal(results[2].r.outcome, CLIENT_OK);
+        }
+    }
+}
+
+TEST(test_client_returns_to_an_avoided_endpoint_if_no_other_serves)
+{
+    start_servers(2, true);
+    start_client();
+    client_avoid(client, 0);
+    assert_int_equal(call(true)->endpoint, 1);
+    stop_server(1);
+    assert_int_equal(call(true)->outcome, CLIENT_OK);
+    assert_int_equal(results[1].r.endpoint, 0);
 }
 
 TEST(test_client_read_goes_on_when_connection_breaks)

@@ -123,6 +123,7 @@ static void follow_at(struct stream *s, int32_t endpoint)
         .message = pb_blob(s->request),
         .timeout_ms = CLI_FOREVER_MS,
         .endpoint = endpoint,
+        .once = true,
         .needs_leader = true,
         .half_close = s->after_check == NULL,
         .on_message = on_message,

@@ -279,6 +279,7 @@ static bool download(struct save *s)
         client_blocking_wait(cli->client, cli->timeout_ms, -1);
         if (!s->ended && heard_ms != 0 && heard_ms == s->heard_ms) {
             client_cancel(client, s->call);
+            client_avoid(client, call.endpoint);
             on_done(s, &(struct client_result){.outcome = CLIENT_TIMED_OUT,
                                                .status = GRPC_UNAVAILABLE,
                                                .text = "the node has stopped sending",
@@ -321,6 +322,15 @@ static bool download_to_file(struct save *s)
     return found;
 }
 
+/* Whether to begin again after this many downloads. The client then picks the next endpoint. */
+static bool tries_again(const struct save *s, uint32_t tries)
+{
+    if (s->result.status == GRPC_UNAVAILABLE) {
+        return tries < u64_max(SAVE_TRIES, s->cli->endpoints_count);
+    }
+    return s->result.outcome == CLIENT_TIMED_OUT && tries < s->cli->endpoints_count;
+}
+
 static int fetch(struct save *s)
 {
     for (uint32_t tries = 1;; tries++) {
@@ -331,7 +341,7 @@ static int fetch(struct save *s)
         if (s->result.outcome == CLIENT_OK) {
             return check_format(s);
         }
-        if (!found || s->result.status != GRPC_UNAVAILABLE || tries == SAVE_TRIES) {
+        if (!found || !tries_again(s, tries)) {
             ERR_IGNORE(buf_printf(&s->cli->error, "nothing was saved: "));
             return cli_fail_result(s->cli, &s->result);
         }

@@ -144,6 +144,9 @@ static bool try_to_catch_up(struct deletions *d)
         begin_watch(d, result.endpoint);
     }
     wait_for(d, revision);
+    if (d->revision < revision) {
+        client_avoid(client_blocking_client(d->cli->client), d->endpoint);
+    }
     return d->revision >= revision;
 }
 

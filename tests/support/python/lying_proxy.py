@@ -153,6 +153,10 @@ class Proxy:
                     yield decode(data[5:end])
                     data = data[end:]
 
+    def snapshot(self) -> Iterator[Message]:
+        """Gives the responses of a Snapshot stream, if a test overrides it."""
+        raise RefusalError(UNIMPLEMENTED)
+
     def _accept(self) -> None:
         while True:
             in_background(self._serve, self.listener.accept()[0])
@@ -182,6 +186,8 @@ class Proxy:
         try:
             if stream.path.endswith("/Watch"):
                 responses = self.watch(request)
+            elif stream.path.endswith("/Snapshot"):
+                responses = self.snapshot()
             else:
                 with self.turn:
                     responses = iter([self.call(stream.path.removeprefix("/etcdserverpb."), request)])
