@@ -28,6 +28,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} is running out of disk space"}
+      - alert: SynodDiskCrowded
+        expr: synod_disk_crowded > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Other files fill the disk of {{ $labels.instance }}; free space there, or the node will stop"}
       - alert: SynodMemoryAlmostFull
         expr: synod_state_memory_bytes > 0.7 * (synod_state_memory_max_bytes > 0)
         for: 1m

@@ -54,6 +54,7 @@ static const struct words {
     {CONDITION_LOG_DAMAGED, .status = REFUSAL_LOG_DAMAGED},
     {CONDITION_MEMORY_FULL, .status = REFUSAL_MEMORY},
     {CONDITION_DECLINES_VOTE, .status = "too little disk space to become a voter"},
+    {CONDITION_DISK_CROWDED, .status = "other files fill the disk of this node"},
 };
 
 STATIC_ASSERT(ARRAY_SIZE(table) == CONDITIONS, "each condition has one row");

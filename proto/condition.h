@@ -34,6 +34,7 @@ enum condition {
     CONDITION_LOG_DAMAGED,
     CONDITION_MEMORY_FULL,
     CONDITION_DECLINES_VOTE,
+    CONDITION_DISK_CROWDED, /* Other programs' files have taken its disk reserve. */
     CONDITIONS,
 };
 
@@ -52,6 +53,11 @@ enum condition {
     "its log names, or, if that fails, with 'synod dump state' on a copy of its directory; "       \
     "only then restart it, and if that does not help, restore a backup with "                      \
     "'synod snapshot restore'"
+
+/* The log and `synod why` say this about CONDITION_DISK_CROWDED. */
+#define CONDITION_CROWDED_ADVICE                                                                   \
+    "the node stops when the disk is full, and the cluster takes puts only while a quorum has "    \
+    "space; free space on that disk, or enlarge it"
 
 static inline bool conditions_have(uint32_t set, enum condition condition)
 {

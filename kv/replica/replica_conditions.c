@@ -76,5 +76,6 @@ uint32_t replica_conditions(const struct replica *r, const struct replica_status
     set |= when(!status->caught_up, CONDITION_BEHIND);
     set |= when(status->space.memory_full, CONDITION_MEMORY_FULL);
     set |= when(status->space.declines_vote, CONDITION_DECLINES_VOTE);
+    set |= when(status->space.crowded, CONDITION_DISK_CROWDED);
     return set;
 }

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "kv/datadir/node_evidence.h"
 #include "kv/disk/remedy.h"
+#include "kv/disk/store_dir.h"
 #include "kv/disk/store_guard.h"
 #include "kv/replica/replica_damage.h"
 
@@ -397,6 +398,8 @@ static void measure(const struct node_data *data, struct disk_job *job)
     disk->log_apart =
         stat(dir, &top) == 0 && stat(log_path.text, &log) == 0 && top.st_dev != log.st_dev;
     disk->log_free = disk->log_apart ? node_dir_free(log_path.text) : 0;
+    disk->capacity = store_dir_capacity(dir);
+    disk->log_capacity = disk->log_apart ? store_dir_capacity(log_path.text) : 0;
     disk->evidence = node_evidence_size(dir, &job->owner);
     files_check_run(job->files, data);
     log_look_run(job->look);

@@ -375,10 +375,18 @@ static void log_space(struct status_log *l, const struct replica_status *status)
                   "it more memory, or delete keys and run 'synod compact now'",
                   space->memory_percent, space->memory_max / MB);
     }
-    if (warning_due(&l->disk_warned, space->disk_percent)) {
+    if (begins(l, CONDITION_DISK_CROWDED)) {
+        DIAG_WARN("other files fill the disk of %s%s: %" PRIu64 " MB are free, and the reserve is "
+                  "%" PRIu64 " MB; " CONDITION_CROWDED_ADVICE,
+                  l->context->dir->path, space->of_log_disk ? "/log" : "", space->disk_free / MB,
+                  space->disk_reserve / MB);
+    } else if (ends(l, CONDITION_DISK_CROWDED) && space->disk_free >= space->disk_reserve) {
+        DIAG_INFO("the disk has enough free space again");
+    }
+    if (warning_due(&l->disk_warned, space->disk_percent) && !space->crowded) {
         bool log = space->of_log_disk;
         DIAG_WARN("the disk of %s%s is filling up: %" PRIu64 " MB are free, and below %" PRIu64
-                  " MB the cluster refuses puts; %s, or %s",
+                  " MB the cluster may refuse puts; %s, or %s",
                   l->context->dir->path, log ? "/log" : "", space->disk_free / MB,
                   space->disk_reserve / MB, log ? "free space there" : space_advice(l),
                   log ? "lower limits.log_keep_bytes and restart this node"

@@ -255,22 +255,29 @@ static void explain_memory(struct findings *list, const char *who, const struct 
     }
 }
 
+bool why_worth_shrinking(const Api__StatusResponse *status)
+{
+    enum { WORTH_SHRINKING = 64 * 1000 * 1000 };
+    return status->dbsize >= WORTH_SHRINKING;
+}
+
 /* The disk's percentage counts the node's reserve as used, and leaves out the files of other
  * programs. So it has no upper bound, and says nothing about who has filled the disk. */
 static void explain_space(struct findings *list, const char *who, const Api__StatusResponse *status)
 {
-    enum { MB = 1000 * 1000, WORTH_SHRINKING = 64 * MB };
+    enum { MB = 1000 * 1000 };
     static const char shrink[] = "delete keys, or drop old revisions with 'synod compact REV'";
     if (status->synod_quota_percent >= WHY_NEARLY_FULL_PERCENT) {
         findings_add(list, FINDING_WARNING, who,
                      "the quota is %" PRIu64 " %% full, and at 100 %% the cluster refuses puts; %s",
                      status->synod_quota_percent, shrink);
     }
-    if (status->synod_disk_percent >= WHY_NEARLY_FULL_PERCENT) {
-        const bool large = status->dbsize >= WORTH_SHRINKING;
+    if (status->synod_disk_percent >= WHY_NEARLY_FULL_PERCENT &&
+        why_error(status, CONDITION_DISK_CROWDED) == NULL) {
+        const bool large = why_worth_shrinking(status);
         findings_add(list, FINDING_WARNING, who,
-                     "the disk is %" PRIu64 " %% full, and at 100 %% the cluster refuses puts; the "
-                     "store takes %s%.1f MB, so free other space on that disk%s%s",
+                     "the disk is %" PRIu64 " %% full, and at 100 %% the cluster may refuse puts; "
+                     "the store takes %s%.1f MB, so free other space on that disk%s%s",
                      u64_min(status->synod_disk_percent, 100), large ? "" : "only ",
                      (double) status->dbsize / MB, large ? ", " : "", large ? shrink : "");
     }
@@ -322,6 +329,8 @@ static void explain_health(struct findings *list, const char *who, const struct 
                          error, self == NULL ? "NAME" : why_name(self, list->arena));
         } else if (condition == CONDITION_STATE_LOST) {
             findings_add(list, FINDING_PROBLEM, who, "%.300s; " REMEDY_NO_STATE, error);
+        } else if (condition == CONDITION_DISK_CROWDED) {
+            findings_add(list, FINDING_PROBLEM, who, "%.60s; " CONDITION_CROWDED_ADVICE, error);
         } else if (condition == CONDITION_BLOCKED) {
             findings_add(list, FINDING_PROBLEM, who, "%.60s; " CONDITION_BLOCKED_ADVICE, error);
         } else if (condition != CONDITION_NO_LEADER && condition != CONDITION_MEMORY_FULL) {

@@ -76,6 +76,9 @@ const struct why_view *why_view_of(const struct why_views *views, uint32_t id);
 /* Returns the member's name, or its id if it has none, from the arena. */
 const char *why_name(const struct Api__ConfigurationMember *m, struct arena *arena);
 
+/* Whether the node's store is so large that deleting keys would free notable space on its disk. */
+bool why_worth_shrinking(const struct Api__StatusResponse *status);
+
 /* Returns the node's error for this condition, or NULL. */
 const char *why_error(const struct Api__StatusResponse *status, enum condition condition);
 

@@ -58,25 +58,57 @@ static bool any(const Api__AlarmResponse *list, const char *cause)
     return found;
 }
 
-/* Full memory is stored as the cause "quota" too, so this asks the members which it is. Returns
+struct statuses {
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    uint32_t count;
+};
+
+/* Returns NULL if the member has not answered. */
+static const Api__StatusResponse *status_of(const struct statuses *all, uint64_t member)
+{
+    for (const struct cli_node_status *row = all->rows; row < all->rows + all->count; row++) {
+        if (row->outcome == CLIENT_OK && row->status->header->member_id == member) {
+            return row->status;
+        }
+    }
+    return NULL;
+}
+
+/* Returns whether a smaller store may end an alarm for a disk. */
+static bool advise_on_disks(struct cli *cli, const Api__AlarmResponse *list,
+                            const struct statuses *all)
+{
+    bool shrink = false;
+    for (size_t i = 0; i < list->n_alarms; i++) {
+        const Api__AlarmMember *a = list->alarms[i];
+        if (strstr(a->synod_causes, "disk") == NULL) {
+            continue;
+        }
+        const Api__StatusResponse *status = status_of(all, a->memberid);
+        const bool crowded = status != NULL && why_error(status, CONDITION_DISK_CROWDED) != NULL;
+        if (crowded) {
+            cli_print(cli, "disk: other files fill the disk of member %" PRIu64 ", and no quorum "
+                      "has space; free space there, and start any voter that is down\n",
+                      a->memberid);
+        }
+        shrink = shrink || !crowded || why_worth_shrinking(status);
+    }
+    return shrink;
+}
+
+/* Full memory is stored as the cause "quota" too, so only the members know which it is. Returns
  * whether the quota may be a cause. */
-static bool advise_on_quota(struct cli *cli, const Api__AlarmResponse *list)
+static bool advise_on_quota(struct cli *cli, const Api__AlarmResponse *list,
+                            const struct statuses *all)
 {
     enum { QUOTA_CLEAR_PERCENT = 90 };
-    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
-    const uint32_t count = cli_ask_members(cli, rows) == CLI_OK ? cli->endpoints_count : 0;
     bool quota = false;
     bool unknown = false;
     for (size_t i = 0; i < list->n_alarms; i++) {
         const Api__AlarmMember *a = list->alarms[i];
-        const Api__StatusResponse *status = NULL;
+        const Api__StatusResponse *status = status_of(all, a->memberid);
         if (strstr(a->synod_causes, "quota") == NULL) {
             continue;
-        }
-        for (const struct cli_node_status *row = rows; row < rows + count; row++) {
-            if (row->outcome == CLIENT_OK && row->status->header->member_id == a->memberid) {
-                status = row->status;
-            }
         }
         const bool memory = status != NULL && why_memory_full(status);
         if (memory) {
@@ -111,18 +143,24 @@ static int run_list(struct cli *cli, const struct cli_args *args)
     if (cli->json) {
         return CLI_OK;
     }
-    const bool quota = any(list, "quota") && advise_on_quota(cli, list);
-    if (any(list, "disk")) {
+    const bool by_members = any(list, "quota") || any(list, "disk");
+    struct statuses all = {0};
+    if (by_members && cli_ask_members(cli, all.rows) == CLI_OK) {
+        all.count = cli->endpoints_count;
+    }
+    const bool quota = advise_on_quota(cli, list, &all);
+    const bool disk = advise_on_disks(cli, list, &all);
+    if (disk) {
         cli_print(cli,
                   "disk: that member has only its reserve left; free space there, or shrink the "
                   "store\n");
     }
-    if (quota || any(list, "disk")) {
+    if (quota || disk) {
         cli_advise(cli,
                    "to free up space: delete unneeded keys with 'synod del KEY', then run 'synod "
                    "compact now', which drops all history");
     }
-    if (any(list, "quota") || any(list, "disk")) {
+    if (by_members) {
         cli_print(cli, "the alarm then clears automatically\n");
     }
     if (any(list, "client")) {

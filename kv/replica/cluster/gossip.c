@@ -54,6 +54,7 @@ void gossip_send(struct gossip *g)
             .verifies = verify.capable,
             .verify_request = verify.request,
             .verify_answer = verify.answer,
+            .disk_short = space_monitor_disk_short(g->space),
             .meters_links = true,
             .link_report = link_meter_report_new(g->meter, peer, g->review->own),
         };
@@ -84,6 +85,7 @@ int gossip_receive(struct gossip *g, struct peer *peer, const struct message *m)
     peer->stopping = said.stopping;
     peer->disk_lag_us = said.disk_lag_us;
     peer->disk_flaws = said.disk_flaws;
+    peer->disk_short = said.disk_short;
     peer->proposes = said.proposer == peer->id;
     peer->epoch = said.epoch;
     verifier_hear(g->verifier, peer,

@@ -49,6 +49,7 @@ struct peer {
     uint64_t state_bytes; /* the size of its snapshot; 0 if it does not say */
     uint64_t disk_lag_us;
     uint8_t disk_flaws;
+    bool disk_short; /* Its disk has less than its reserve left. */
     bool stopping;
     bool proposes; /* it takes the commands of other nodes */
     uint64_t epoch;

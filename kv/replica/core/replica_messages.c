@@ -15,6 +15,7 @@ enum {
 };
 
 #define GOSSIP_METERS (UINT64_C(1) << 62)
+#define GOSSIP_DISK_SHORT (UINT64_C(1) << 61)
 
 /* The highest byte of `seen` stays 0, because release 1.1.0 throttles clients by it. */
 #define SNAPSHOT_BYTES_MASK ((UINT64_C(1) << 48) - 1)
@@ -86,7 +87,8 @@ void gossip_message_pack(struct gossip_message gossip, struct message *m)
     m->epoch = (uint64_t) gossip.verify_answer << HALF_BITS;
     m->epoch |= gossip.verify_request << 1 | gossip.verifies;
     m->ctx = (uint64_t) gossip.priority_bits << HALF_BITS | gossip.settled;
-    ASSERT(m->ctx < GOSSIP_METERS);
+    ASSERT(m->ctx < GOSSIP_DISK_SHORT);
+    m->ctx |= gossip.disk_short ? GOSSIP_DISK_SHORT : 0;
     m->ctx |= gossip.meters_links ? GOSSIP_METERS : 0;
     add_value(m, AGES_INDEX, gossip.lease_ages);
     add_value(m, REPORT_INDEX, gossip.link_report);
@@ -118,7 +120,8 @@ struct gossip_message gossip_message_of(const struct message *m)
         .verify_request = (uint32_t) m->epoch >> 1,
         .verify_answer = (uint32_t) (m->epoch >> HALF_BITS),
         .settled = (uint32_t) m->ctx,
-        .priority_bits = (uint32_t) ((m->ctx & ~GOSSIP_METERS) >> HALF_BITS),
+        .priority_bits = (uint32_t) ((m->ctx & (GOSSIP_DISK_SHORT - 1)) >> HALF_BITS),
+        .disk_short = (m->ctx & GOSSIP_DISK_SHORT) != 0,
         .meters_links = (m->ctx & GOSSIP_METERS) != 0,
         .lease_ages = has_ages ? m->entries[0].value : NULL,
         .link_report = has_report ? m->entries[count - 1].value : NULL,

@@ -53,7 +53,7 @@ struct gossip_message {
     /* Release 1.0.0 leaves the remaining fields at 0, and ignores them. */
     uint64_t durable;        /* The index of the sender's durable state. */
     uint64_t snapshot_bytes; /* The size of the sender's snapshot, which has 48 bits. */
-    uint32_t priority_bits;  /* The result of priority_report_encode, which has 30 bits. */
+    uint32_t priority_bits;  /* The result of priority_report_encode, which has 29 bits. */
 
     /* Release 1.1.0 leaves the remaining fields at 0, too. */
     bool verifies; /* This field and the next two form a struct verify_report. */
@@ -61,6 +61,10 @@ struct gossip_message {
     uint32_t verify_answer;
     bool meters_links;         /* The sender takes pings and link reports (link_meter.h). */
     struct value *link_report; /* The result of link_meter_report_new, which may be NULL. */
+
+    /* The sender lacks its disk reserve. Releases up to 1.6.0 only raise their alarm instead. As a
+     * bit of disk_flaws, this would keep them from healing. */
+    bool disk_short;
 };
 void gossip_message_pack(struct gossip_message gossip, struct message *m);
 struct gossip_message gossip_message_of(const struct message *m);

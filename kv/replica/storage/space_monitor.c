@@ -7,6 +7,7 @@
 enum {
     QUOTA_CLEAR_PERCENT = 90,
     LOG_GROWTH_PERCENT = 70, /* of the disk, up to which the log grows for a snapshot's receiver */
+    FIT_PERCENT = 75, /* What takes at most this share of a disk clearly fits there. */
     SILENT_ALARM_TIMEOUT = 40, /* peer timeouts until the alarm of a silent member is dropped */
     DEFRAGMENT_AGAIN_US = 30000000,
     EMPTY_STORE = 1 << 20, /* bytes that a store may take without any row */
@@ -157,6 +158,7 @@ struct space_status space_monitor_status(const struct space_monitor *s)
     status.memory_max = memory_monitor_state_max(s->memory);
     status.memory_percent = status.memory_max == 0 ? 0 : status.memory * 100 / status.memory_max;
     status.memory_full = memory_full(s);
+    status.crowded = s->crowded && configuration_votes(&s->members->newest, s->ctx->self);
     status.declines_vote =
         s->ctx->caught_up && disk_known(s) && !status.memory_full && space_monitor_declines_vote(s);
     return status;
@@ -222,11 +224,75 @@ static uint64_t disk_margin(const struct space_monitor *s)
 
 /* D12: the reclaimer is about to delete the evidence, so that counts as free. It stands in for at
  * most half of the reserve, because the deletion may have to wait for a quorum. */
-static bool disk_short(const struct space_monitor *s, bool alarm)
+static bool data_disk_short(const struct space_monitor *s, bool alarm)
 {
     uint64_t evidence = u64_min(s->disk.evidence, disk_reserve(s) / 2);
-    return disk_free(s) + evidence < disk_reserve(s) + (alarm ? disk_margin(s) : 0) ||
-           log_disk_short(s, alarm);
+    return disk_free(s) + evidence < disk_reserve(s) + (alarm ? disk_margin(s) : 0);
+}
+
+/* Whether the node's files and reserve would clearly fit if the disk held nothing else. The rest is
+ * for the file system's overhead, and for files of this node that no measurement sees. */
+static bool data_would_fit(const struct space_monitor *s, bool alarm)
+{
+    const uint64_t files = (s->disk.log_apart ? 0 : s->disk.log) + s->disk.state + unmeasured(s);
+    const uint64_t reserve = disk_reserve(s) + (alarm ? disk_margin(s) : 0);
+    const uint64_t needed = with_neighbours(s, files) + s->disk.evidence + reserve;
+    return needed <= s->disk.capacity / 100 * FIT_PERCENT;
+}
+
+static bool log_would_fit(const struct space_monitor *s, bool alarm)
+{
+    const uint64_t reserve = log_disk(s).disk_reserve;
+    const uint64_t needed = s->disk.log + log_unmeasured(s) + reserve + (alarm ? reserve / 4 : 0);
+    return needed <= s->disk.log_capacity / 100 * FIT_PERCENT;
+}
+
+enum shortage { SHORTAGE_NONE, SHORTAGE_CROWDED, SHORTAGE_OUTGROWN };
+
+/* `alarm` says whether this member's alarm names its disk. */
+static enum shortage shortage_found(const struct space_monitor *s, bool alarm)
+{
+    if (!disk_known(s)) {
+        if (s->crowded) {
+            return SHORTAGE_CROWDED;
+        }
+        return alarm ? SHORTAGE_OUTGROWN : SHORTAGE_NONE;
+    }
+    const bool data = disk_watched(s) && data_disk_short(s, alarm || s->crowded);
+    const bool log = disk_watched(s) && log_disk_short(s, alarm || s->crowded);
+    if ((data && !data_would_fit(s, alarm)) || (log && !log_would_fit(s, alarm))) {
+        return SHORTAGE_OUTGROWN;
+    }
+    return data || log ? SHORTAGE_CROWDED : SHORTAGE_NONE;
+}
+
+static enum shortage shortage_now(const struct space_monitor *s)
+{
+    return shortage_found(s, (causes_logged(s->ctx) & ALARM_BY_DISK) != 0);
+}
+
+bool space_monitor_disk_short(const struct space_monitor *s)
+{
+    return shortage_now(s) != SHORTAGE_NONE;
+}
+
+/* Whether the other voters that have space and can write are too few for a quorum. The alarm stays
+ * as it is while this node is cut off, or has not had the time to hear them. */
+static bool cluster_needs_disk(const struct members *ms, bool alarm)
+{
+    if (!members_quorum_heard(ms)) {
+        return alarm;
+    }
+    uint64_t votes = 0;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct peer *peer = &ms->peers[i];
+        const bool runs = alarm ? members_present(ms, peer) : !members_silent(ms, peer);
+        const bool writes = (peer->disk_flaws & (DAMAGE_LOG | DISK_DEGRADED)) == 0;
+        if (peer->id != ms->ctx->self && runs && writes && !peer->disk_short) {
+            votes |= peer->vote;
+        }
+    }
+    return !quorum_reached(&ms->voters, votes);
 }
 
 /* Returns the causes that this member's alarm should have. A cause goes only when there is clearly
@@ -244,9 +310,9 @@ static uint8_t causes_found(const struct space_monitor *s)
         quota = (quota_bytes != 0 && state_size_of_puts(ctx->state) >= limit) ||
                 memory_monitor_full(s->memory, quota);
     }
-    if (disk_known(s)) {
-        disk = disk_watched(s) && disk_short(s, disk);
-    }
+    const enum shortage shortage = shortage_found(s, disk);
+    disk = shortage == SHORTAGE_OUTGROWN ||
+           (shortage == SHORTAGE_CROWDED && cluster_needs_disk(s->members, disk));
     uint8_t causes = (uint8_t) ((quota ? ALARM_BY_QUOTA : 0) | (disk ? ALARM_BY_DISK : 0));
     return configuration_votes(&s->members->newest, ctx->self) ? causes : 0;
 }
@@ -300,6 +366,10 @@ static void on_alarm_done(void *owner, struct call *call, int err)
 void space_monitor_run(struct space_monitor *s)
 {
     const struct context *ctx = s->ctx;
+    if (s->crowded != (shortage_now(s) == SHORTAGE_CROWDED)) {
+        s->crowded = !s->crowded;
+        context_gossip_now(s->ctx); /* Disks that fill together must not rely on each other. */
+    }
     if (s->proposing || ctx->stopping || ctx->stateless) {
         return;
     }

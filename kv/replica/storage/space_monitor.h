@@ -5,6 +5,10 @@
  * machine then refuses puts on all nodes alike. The node does not wait for that: it refuses its own
  * clients at once, so that their bytes stay out of the log.
  *
+ * A disk is crowded if it lacks its reserve only because of other programs' files. That raises no
+ * alarm while the other voters with space are a quorum: at worst this node stops, and it can return
+ * once those files are gone. A disk that the store itself outgrows offers no such way back.
+ *
  * The causes of an alarm are stored and hashed, and older nodes know only two. So full memory goes
  * into the log as ALARM_BY_QUOTA, and only the node's status tells them apart.
  */
@@ -32,6 +36,7 @@ struct space_monitor {
     bool discarding;          /* an unfinished snapshot is being deleted */
     bool deleting_evidence;   /* the states that healing has set aside are being deleted */
 
+    bool crowded;             /* The disk was crowded when its figures were last valid. */
     bool proposing;           /* a command that sets an alarm's causes is in flight */
     uint64_t dropped_us;      /* when this node last dropped the alarm of another */
     int64_t defragmented;     /* the compact revision when it last asked for a defragmentation */
@@ -62,6 +67,8 @@ uint64_t space_monitor_snapshot_size(const struct space_monitor *s);
 bool space_monitor_tight(const struct space_monitor *s, uint64_t bytes);
 /* Whether the disk has room for a log that is longer than trim_keep_bytes. */
 bool space_monitor_log_may_grow(const struct space_monitor *s);
+/* Whether this node lacks its disk reserve, for whatever reason. */
+bool space_monitor_disk_short(const struct space_monitor *s);
 /* Whether this observer must not be promoted: as a voter it might raise NOSPACE at once (D12). */
 bool space_monitor_declines_vote(const struct space_monitor *s);
 
