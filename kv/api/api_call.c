@@ -166,9 +166,19 @@ static bool stream_fails_later(struct api_call *call, int err)
     return api_stream_half_sent(call->stream);
 }
 
+const char *api_unreadable_text(const struct api *a)
+{
+    return replica_disk_status(a->replica)->damaged
+               ? REFUSAL_OWN "this node's copy of the data is damaged; try another node"
+               : api_error_of(ERR_UNREADABLE).text;
+}
+
 void api_fail(struct api_call *call, int err)
 {
     struct api_error error = api_error_of(err);
+    if (err == ERR_UNREADABLE) {
+        error.text = api_unreadable_text(call->api);
+    }
     if (err == ERR_FORMAT_OLD && call->stream == NULL) {
         (void) api_refuse_format(call, request_format(call->tag), 0); /* always OK */
     } else if (call->stream == NULL || !stream_fails_later(call, err)) {

@@ -152,6 +152,8 @@ struct api_services {
     uint32_t renewals;               /* Lease: the number of keep-alives that the replica has */
     struct map abandoned; /* Lock: by call id, key and caller of waiters that left during a put */
     struct rng rng;       /* Cluster: makes the ids of changes */
+    uint64_t unreadable_since_us; /* Watch: when watchers began to meet unreadable rows */
+    uint64_t unreadable_until_us; /* Watch: when that is forgotten, unless it happens again */
 };
 
 struct replica *api_replica(const struct api *a);
@@ -181,6 +183,9 @@ void api_finish(struct api_call *call, int status, const char *text);
 
 /* Ends the call with this enum err. A stream completes its current message first. */
 void api_fail(struct api_call *call, int err);
+
+/* Returns the words for ERR_UNREADABLE. They speak of damage only if the node has found some. */
+const char *api_unreadable_text(const struct api *a);
 
 /* Like api_finish, with "synod: " in front of the text. Returns OK, for a method to return. */
 int api_refuse(struct api_call *call, int status, const char *format, ...)
@@ -246,6 +251,9 @@ bool api_is_loopback(const char *address);
 /* Has the stream's `work` and `pull` called soon, but never from inside this function. A stream is
  * also woken when it begins, and when the health of the node changes. */
 void api_wake(struct api_call *call);
+
+/* Has api_fail end the stream at that time, which replaces its timeout. */
+void api_fail_at(struct api_call *call, int err, uint64_t at_us);
 
 /* Withholds new flow-control window from the client of a call, or grants it again. */
 void api_wire_hold(struct api_connection *c, uint32_t call, bool held);

@@ -71,8 +71,7 @@ static const struct {
       "which of the two is right"}},
     {ERR_DISK_HANGS,
      {GRPC_UNAVAILABLE, "synod: the disk of this node hangs; nothing was done; try another node"}},
-    {ERR_UNREADABLE,
-     {GRPC_UNAVAILABLE, "synod: this node's copy of the data is damaged; try another node"}},
+    {ERR_UNREADABLE, {GRPC_UNAVAILABLE, "synod: this node cannot read its data; try another node"}},
     {ERR_DISK_FULL,
      {GRPC_RESOURCE_EXHAUSTED,
       "synod: the disk of this node has too little free space to defragment; the data is intact; "

@@ -168,6 +168,7 @@ struct api_stream {
     struct stream_entry entry;
     struct watch_stream *watchers;
     int err; /* ends the stream behind the current message */
+    int timeout_err; /* See api_fail_at. */
 
     /* The current message. */
     struct buf own;             /* its prefix, and the fields that are not shared */

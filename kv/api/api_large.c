@@ -45,7 +45,7 @@ static int give_up(struct api_call *call, int err)
     } else if (err == ERR_STOPPED) {
         cause = "this node is replacing its state with that of a peer";
     } else if (err == ERR_UNREADABLE || err == ERR_CORRUPT) {
-        cause = "this node's copy of the data is damaged; try another node";
+        cause = api_unreadable_text(call->api) + sizeof REFUSAL_OWN - 1;
     }
     char text[160];
     (void) snprintf(text, sizeof text, REFUSAL_OWN "the response was cut short: %s", cause);

@@ -22,6 +22,14 @@ void api_wake(struct api_call *call)
     stream_set_wake(&call->api->streams, &call->stream->entry);
 }
 
+void api_fail_at(struct api_call *call, int err, uint64_t at_us)
+{
+    struct api_stream *s = call->stream;
+    s->timeout_err = err;
+    timer_clear(&call->api->streams.timeouts, &s->entry.timeout);
+    stream_set_time_out_at(&call->api->streams, &s->entry, at_us);
+}
+
 int api_stream_begin(struct api_call *call)
 {
     struct api *a = call->api;
@@ -156,6 +164,10 @@ size_t api_stream_pull(struct api_call *call, uint8_t *to, size_t max)
 static void time_out(struct api_stream *s)
 {
     struct api_call *call = s->call;
+    if (s->timeout_err != OK) {
+        api_fail(call, s->timeout_err);
+        return;
+    }
     if (s->ops->pull == NULL) {
         api_fail(call, ERR_TIMEOUT); /* it may have written: see api_error.h */
         return;

@@ -2,6 +2,9 @@
  * api_watch.c - etcdserverpb.Watch: requests into the hub (kv/watch/watch.h), responses out of it.
  *
  * A client that has sent its last request keeps getting events, as in etcd.
+ *
+ * Clients give up a canceled watcher, but resume a stream that ends with Unavailable. So a node
+ * that cannot read an event ends the stream, provided that a peer could serve it.
  */
 #include <inttypes.h>
 
@@ -14,7 +17,15 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
+/* These limit how often and how long a client that knows no other node comes back. */
+enum {
+    STREAM_AGE_MIN_US = 500 * 1000,
+    HEAL_TIMEOUT_US = 30 * 1000 * 1000,
+    UNREADABLE_FORGET_US = 60 * 1000 * 1000,
+};
+
 struct watch_call {
+    bool sent_away;   /* The stream is about to end, so that its client tries another node. */
     bool login_ended; /* a watcher was canceled, which a new login might allow to go on */
     int64_t logged;   /* the compact_revision of the last cancellation that was logged */
 };
@@ -39,7 +50,7 @@ static int watch_request(struct api_call *call, const struct ProtobufCMessage *m
     }
 }
 
-static const char *cancel_reason(int refusal)
+static const char *cancel_reason(const struct api *a, int refusal)
 {
     switch (refusal) {
     case ERR_PERMISSION:
@@ -52,6 +63,8 @@ static const char *cancel_reason(int refusal)
         return "";
     case ERR_LIMIT:
         return "synod: the node has too little memory for the events of one revision";
+    case ERR_UNREADABLE:
+        return api_unreadable_text(a);
     case ERR_EXISTS:
         return "mvcc: duplicate watch ID provided on the WatchStream";
     case ERR_INVALID:
@@ -87,15 +100,43 @@ static int send_events(struct api_call *call, const struct watch_response *r)
     return api_send_encoded(call, bytes_of(own, (size_t) (at - own)), r->pieces, r->pieces_count);
 }
 
+/* The stream sends nothing more, because a progress report would let a watcher skip its event. */
+static void send_away(struct api_call *call, int err)
+{
+    struct watch_call *w = call->state;
+    if (!w->sent_away) {
+        w->sent_away = true;
+        api_fail_at(call, err, call->began_us + STREAM_AGE_MIN_US);
+    }
+}
+
+/* Notes that a watcher has met an unreadable row, and returns whether its client should resume.
+ * A stream that begins long after the first such failure may have nowhere else to go. */
+static bool note_unreadable(const struct api_call *call)
+{
+    struct api_services *s = api_services(call->api);
+    const uint64_t now_us = api_node(call->api)->now_us;
+    if (now_us >= s->unreadable_until_us) {
+        s->unreadable_since_us = now_us;
+    }
+    s->unreadable_until_us = now_us + UNREADABLE_FORGET_US;
+    return replica_disk_status(api_replica(call->api))->sound_peer &&
+           call->began_us < s->unreadable_since_us + HEAL_TIMEOUT_US;
+}
+
 static int watch_pull(struct api_call *call)
 {
     struct watch_call *w = call->state;
     struct watch_response next;
-    if (w->login_ended || !watch_stream_next(api_watchers(call), &next)) {
+    if (w->login_ended || w->sent_away || !watch_stream_next(api_watchers(call), &next)) {
         return ERR_AGAIN;
     }
     if (next.pieces_count > 0) {
         return send_events(call, &next);
+    }
+    if (next.refusal == ERR_UNREADABLE && note_unreadable(call)) {
+        send_away(call, ERR_UNREADABLE);
+        return ERR_AGAIN;
     }
     if (!next.created && (next.refusal == ERR_AUTH_TOKEN || next.refusal == ERR_USER_EMPTY)) {
         w->login_ended = true;
@@ -117,7 +158,7 @@ static int watch_pull(struct api_call *call)
     response.created = next.created;
     response.canceled = next.canceled;
     response.compact_revision = next.compact_revision;
-    response.cancel_reason = PB_TEXT(cancel_reason(next.refusal));
+    response.cancel_reason = PB_TEXT(cancel_reason(call->api, next.refusal));
     return api_send(call, &header, &response.base);
 }
 
@@ -126,6 +167,10 @@ static int watch_pull(struct api_call *call)
 static int watch_work(struct api_call *call)
 {
     const struct watch_call *w = call->state;
+    const struct disk_status *disk = replica_disk_status(api_replica(call->api));
+    if (disk->refusing && disk->sound_peer) {
+        send_away(call, disk->blocked || disk->log_deleted ? ERR_UNREADABLE : ERR_DISK_HANGS);
+    }
     return w->login_ended ? api_refuse(call, GRPC_UNAVAILABLE,
                                        "this watch needs a new login, because a password or "
                                        "the users have changed: log in and watch again")

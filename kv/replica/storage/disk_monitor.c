@@ -76,12 +76,23 @@ static void watch_waits(struct disk_monitor *d)
         call_table_refuse_all(d->calls, disk_monitor_refusal(d));
     }
     const char *disk = log ? "log" : "state";
-    d->status = (struct disk_status) {.log_wait_us = verdict.write_wait_us,
-                                      .state_wait_us = state_us,
-                                      .hangs = hangs ? disk : NULL,
-                                      .refusing = refusing,
-                                      .log_deleted = d->status.log_deleted,
-                                      .blocked = d->status.blocked};
+    d->status.log_wait_us = verdict.write_wait_us;
+    d->status.state_wait_us = state_us;
+    d->status.hangs = hangs ? disk : NULL;
+    d->status.refusing = refusing;
+}
+
+static bool has_sound_peer(const struct members *ms)
+{
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct peer *peer = &ms->peers[i];
+        const bool takes_clients = !peer->leaving && peer->attributes->suffrage != SUFFRAGE_LEARNER;
+        const bool sound = members_ready(ms, peer) && (peer->disk_flaws & DAMAGE_STATE) == 0;
+        if (peer->id != ms->ctx->self && takes_clients && sound) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Whether the peers can replace what is damaged here. A node that gives up its log loses its vote,
@@ -143,6 +154,7 @@ static bool may_rebuild(struct disk_monitor *d)
 void disk_monitor_tick(struct disk_monitor *d)
 {
     watch_waits(d);
+    d->status.sound_peer = has_sound_peer(d->members);
     d->status.may_mend = may_rebuild(d);
     ASSERT(!d->status.refusing || d->status.hangs != NULL);
 }
@@ -151,6 +163,7 @@ void disk_monitor_damaged(struct disk_monitor *d, uint8_t damage)
 {
     if (damage != d->damage) {
         d->damage = damage;
+        d->status.damaged = damage != 0;
         d->status.may_mend = false;
         d->damage_us = d->ctx->now_us;
     }
