@@ -272,7 +272,7 @@ TEST(test_why_disk_that_others_have_filled_is_not_blamed_on_the_keys)
     STATUS(views, 0)->synod_disk_percent = 12373;
     STATUS(views, 0)->dbsize = 600000;
     assert_string_equal(findings_of(&views),
-                        "n1: the disk is 100 % full, and at 100 % the cluster refuses puts; the "
+                        "n1: the disk is 100 % full, and at 100 % the cluster may refuse puts; the "
                         "store takes only 0.6 MB, so free other space on that disk\n");
     STATUS(views, 0)->dbsize = 900000000;
     assert_has(findings_of(&views), "delete keys");
