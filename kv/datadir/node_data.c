@@ -859,6 +859,7 @@ int node_fetch_rows(struct store *state, struct replica_fetch *fetch, struct blo
                             .rows = rows,
                             .count = fetch->count,
                             .optional = fetch->optional,
+                            .steps = fetch->steps,
                             .from_head = fetch->heads_only ? row_without_value : NULL};
     int err = store_fetch(state, &f);
     fetch->count = f.done + (err != OK);

@@ -16,7 +16,7 @@ struct store_key {
     bool distant; /* This is a hint that many rows do. */
 };
 
-/* Set the first five fields, and leave the others zero. */
+/* Set the first six fields, and leave the others zero. */
 struct store_fetch {
     const struct store_key *keys;
     struct blob **rows; /* They are NULL at first, and stay so for keys that have no row. */
@@ -24,6 +24,8 @@ struct store_fetch {
     uint32_t optional; /* The store may leave out this many keys at the end. */
     /* If this is not NULL, value files stay unread, and it makes their rows from the heads. */
     struct blob *(*from_head)(struct bytes key, struct bytes head);
+    /* If this is not NULL, it grows with each read. Other threads may only read it. */
+    _Atomic uint32_t *steps;
 
     uint32_t done; /* This many keys are answered. After an error, the next one has caused it. */
     uint64_t bytes;
@@ -39,6 +41,8 @@ MUST_USE int store_fetch(struct store *s, struct store_fetch *f);
 
 /* Returns whether the key at `done` is still to be read. */
 bool store_fetch_wants(const struct store_fetch *f);
+/* Counts a read that has ended. store_fetch_add does that itself. */
+void store_fetch_step(const struct store_fetch *f);
 /* Answers the key at `done` with a copy of `row`. */
 void store_fetch_add(struct store_fetch *f, struct bytes row);
 /* Works like store_fetch, with one store_get for each key. */

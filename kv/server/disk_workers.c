@@ -584,6 +584,9 @@ static void submit(struct disk_workers *w, struct worker *worker, struct disk_jo
             (struct evidence_owner) {.key = w->context->dir->data.key,
                                      .repair = replica_members(w->context->replica)->repair};
     }
+    if (job->kind == JOB_FETCH) {
+        job->fetch.steps = &w->reads.progress[job->ticket.worker].steps;
+    }
     job->deletions = w->deletions;
     int err = worker_submit(worker, &job->job);
     if (err != OK) {
@@ -618,6 +621,9 @@ void disk_workers_scrub(struct disk_workers *w, uint64_t now_us)
 
 void disk_workers_measure(struct disk_workers *w, uint64_t now_us)
 {
+    const uint64_t stalled_us = worker_pool_stalled_us(&w->reads, now_us);
+    replica_reads_measured(w->context->replica,
+                           (struct read_progress) {stalled_us, w->reads.moved_us});
     if (w->measure_pending ||
         (now_us < w->measure_due_us && !replica_disk_measure_due(w->context->replica))) {
         return;

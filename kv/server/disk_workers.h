@@ -61,6 +61,7 @@ void disk_workers_carry_out(struct disk_workers *w, struct replica_output *outpu
 /* Each of these submits its job if that is due. */
 void disk_workers_save_card(struct disk_workers *w);
 void disk_workers_scrub(struct disk_workers *w, uint64_t now_us);
+/* This one also reports the progress of reads, so call it in every turn. */
 void disk_workers_measure(struct disk_workers *w, uint64_t now_us);
 
 /* Whether so many writes wait that the node must take no more messages from peers. */

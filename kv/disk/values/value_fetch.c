@@ -43,6 +43,7 @@ static void prefetch_values(struct value_log *v, const struct store_fetch *f)
         }
         if (r.address.file != e.file || r.address.offset != e.end) {
             prefetch_extent(&v->catalog.handles, e);
+            store_fetch_step(f);
             e = (struct extent) {.file = r.address.file, .offset = r.address.offset};
         }
         e.end = r.address.offset + value_entry_size(key, r.address.size);
@@ -106,6 +107,7 @@ int value_fetch(struct value_log *v, struct store_fetch *f)
         if (refers(v, f, f->done)) {
             rc = whole ? read_value(v, &reader, f->keys[f->done].bytes, &f->rows[f->done])
                        : take_head(v, f);
+            store_fetch_step(f);
         }
     }
     for (uint32_t i = f->done; i < found; i++) {

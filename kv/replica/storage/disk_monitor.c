@@ -45,12 +45,25 @@ static bool others_can_elect(const struct members *ms)
     return quorum_reached(&ms->voters, votes);
 }
 
+/* Returns for how long reads have made no progress. A single row can take seconds on a slow disk
+ * that is busy reading ahead, so reads that do not hold up applying get more time. */
+static uint64_t read_stall_us(const struct disk_monitor *d)
+{
+    const uint64_t allowance_us = 2 * d->ctx->options.consensus.disk_stuck_us;
+    const uint64_t stalled_us = d->reads.stalled_us - u64_min(d->reads.stalled_us, allowance_us);
+    uint64_t apply_us = applier_read_wait_us(d->applier);
+    if (!d->status.blocked) {
+        apply_us = u64_min(apply_us, d->ctx->now_us - u64_min(d->ctx->now_us, d->reads.moved_us));
+    }
+    return u64_max(apply_us, stalled_us);
+}
+
 static void watch_waits(struct disk_monitor *d)
 {
     struct context *ctx = d->ctx;
     const struct flusher *flusher = d->flusher;
     uint64_t stuck_us = ctx->options.consensus.disk_stuck_us;
-    uint64_t read_us = applier_read_wait_us(d->applier);
+    uint64_t read_us = read_stall_us(d);
     uint64_t flush_us = flusher->flushing ? ctx->now_us - flusher->since_us : 0;
     uint64_t state_us = u64_max(read_us, flush_us - u64_min(flush_us, tombstones_us(ctx->state)));
     /* A process that was paused has not yet seen what the disk has done meanwhile. */

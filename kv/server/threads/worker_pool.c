@@ -13,6 +13,7 @@
 
 enum {
     SOON_NS = 500 * 1000,
+    SLOW_US = 200 * 1000,
     SMOOTHING = 64, /* jobs */
 };
 
@@ -108,9 +109,30 @@ void worker_pool_done(struct worker_pool *p, struct pool_ticket ticket, uint32_t
 {
     ASSERT(p->backlog[ticket.worker] >= ticket.units);
     p->backlog[ticket.worker] -= ticket.units;
+    p->progress[ticket.worker].finished = true;
     /* One job that has waited for very long must not start all threads. */
     const uint64_t unit_ns = u64_min(1000 * took_us / units_done, SOON_NS * UINT64_C(2));
     p->unit_ns = ((SMOOTHING - 1) * p->unit_ns + unit_ns) / SMOOTHING;
+}
+
+uint64_t worker_pool_stalled_us(struct worker_pool *p, uint64_t now_us)
+{
+    uint64_t oldest_us = now_us;
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct pool_progress *worker = &p->progress[i];
+        const uint32_t steps = worker->steps;
+        if (worker->busy && now_us > worker->since_us + SLOW_US && steps != worker->steps_seen) {
+            p->moved_us = now_us;
+        }
+        if (!worker->busy || worker->finished) {
+            worker->since_us = now_us;
+        }
+        worker->steps_seen = steps;
+        worker->busy = p->backlog[i] > 0;
+        worker->finished = false;
+        oldest_us = u64_min(oldest_us, worker->since_us);
+    }
+    return now_us - u64_max(oldest_us, p->moved_us);
 }
 
 struct pool_stopwatch pool_stopwatch_start(void)

@@ -25,7 +25,16 @@ struct pool_ticket {
     uint32_t units;
 };
 
-/* Loop thread only. */
+struct pool_progress {
+    _Atomic uint32_t steps; /* The worker's jobs raise this as they advance. */
+    uint32_t steps_seen;
+    uint64_t since_us;  /* when the worker was last idle, or finished a job */
+    bool busy; /* It had a job at the last look. */
+    bool finished; /* It has finished one since. */
+    uint8_t padding[46]; /* Workers do not share a cache line. */
+};
+
+/* Loop thread only, apart from the steps. */
 struct worker_pool {
     struct uv_loop_s *loop;
     struct worker_options options;
@@ -35,6 +44,8 @@ struct worker_pool {
     uint32_t count_max;
     uint32_t cores;   /* how many the process may use */
     uint64_t unit_ns; /* how long a unit takes, smoothed */
+    uint64_t moved_us; /* when a slow job last advanced */
+    struct pool_progress progress[POOL_WORKERS_MAX];
 };
 
 /* Starts the first thread of a pool that is zero. Errors: those of worker_new. */
@@ -54,6 +65,11 @@ struct worker *worker_pool_choose_part(struct worker_pool *p, uint32_t part, uin
 /* The job has finished. It has taken `took_us` for `units_done` units, which is 1 at least. */
 void worker_pool_done(struct worker_pool *p, struct pool_ticket ticket, uint32_t units_done,
                       uint64_t took_us);
+
+/* Returns for how long jobs have waited without progress. Call it in every turn. A job may be
+ * waiting behind another one for the disk, so the progress of any slow job counts for all. That of
+ * quick jobs does not, because the page cache answers even while the disk hangs. */
+uint64_t worker_pool_stalled_us(struct worker_pool *p, uint64_t now_us);
 
 /* Measures work on a worker's thread. More threads help against a slow disk, but not against busy
  * cores. So unless the thread has read from a disk, only its CPU time counts. */
