@@ -376,8 +376,8 @@ static void log_space(struct status_log *l, const struct replica_status *status)
                   space->memory_percent, space->memory_max / MB);
     }
     if (begins(l, CONDITION_DISK_CROWDED)) {
-        DIAG_WARN("other files fill the disk of %s%s: %" PRIu64 " MB are free, and the reserve is "
-                  "%" PRIu64 " MB; " CONDITION_CROWDED_ADVICE,
+        DIAG_WARN("the disk of %s%s is filling up with other files: %" PRIu64 " MB are free, and "
+                  "the reserve is %" PRIu64 " MB; " CONDITION_CROWDED_ADVICE,
                   l->context->dir->path, space->of_log_disk ? "/log" : "", space->disk_free / MB,
                   space->disk_reserve / MB);
     } else if (ends(l, CONDITION_DISK_CROWDED) && space->disk_free >= space->disk_reserve) {

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/replica/replica_damage.h"
 #include "lab/support/test_signer.h"
 #include "kv/disk/store.h"
 #include "lab/sim/disk.h"
@@ -542,6 +543,12 @@ void node_fetch_done(void)
     struct blob **rows = xcalloc(f.count, sizeof *rows);
     node.fetches_count--;
     memmove(node.fetches, node.fetches + 1, node.fetches_count * sizeof node.fetches[0]);
+    if (node.fetches_fail) {
+        (void) replica_fetch_failed(node.replica, f.id);
+        free(rows);
+        node_turn();
+        return;
+    }
     int err = node_fetch_rows(node.state, &f, rows);
     ASSERT(err == OK);
     err = replica_rows_fetched(node.replica, f.id, rows, f.count);

@@ -70,6 +70,7 @@ struct test_replica {
     /* For the test to set. */
     void (*on_reply)(const struct replica_reply *reply); /* takes them, in place of `replies` */
     bool peers_silent;     /* start and restart: no peer says a word, so nothing is sent to any */
+    bool fetches_fail;     /* No row can be read from the state database. */
     bool new_cluster;      /* start: it has not begun */
     bool reached;          /* the connections of this node to its peers stand */
     uint64_t recover_from; /* not 0: what restart asks the log store for */

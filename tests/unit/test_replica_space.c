@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "kv/replica/core/replica_messages.h"
 #include "kv/state/session/session.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
@@ -191,6 +192,69 @@ TEST(test_replica_space_disk_keeps_a_reserve_for_each_neighbour)
         pass_ms(100);
     }
     assert_int_equal(offer_put("a", 0), ERR_NO_SPACE_QUOTA);
+}
+
+enum peer_kind { ROOMY, SHORT, GONE, LOG_DAMAGED };
+
+static void hear_for_a_while(const enum peer_kind peers[2])
+{
+    for (uint32_t round = 0; round < 20; round++) {
+        for (uint32_t i = 0; i < 2; i++) {
+            const struct gossip_message said = {
+                .hash_index = UINT32_MAX,
+                .disk_short = peers[i] == SHORT,
+                .disk_flaws = peers[i] == LOG_DAMAGED ? DAMAGE_LOG : 0,
+            };
+            struct message m = {.from = 2 + i, .type = MSG_REPLICA_GOSSIP};
+            gossip_message_pack(said, &m);
+            if (peers[i] != GONE) {
+                assert_ok(node_hear_in((struct envelope){.from_incarnation = 1}, &m));
+            }
+        }
+        node_pass(100000);
+        choose_all();
+        node_forget_sent();
+    }
+}
+
+/* Each row follows from the one before. The reserve is 80,000 bytes. */
+TEST(test_replica_space_crowded_disk_raises_the_alarm_only_if_the_cluster_needs_it)
+{
+    enum { MB = 1000000 };
+    const struct {
+        struct disk_measure disk;
+        enum peer_kind peers[2];
+        bool crowded;
+        bool alarm;
+    } rows[] = {
+        {{.capacity = MB}, {ROOMY, ROOMY}, true, false},
+        {{.capacity = MB}, {GONE, GONE}, true, false},
+        {{.capacity = MB}, {ROOMY, SHORT}, true, true},
+        {{.capacity = MB}, {GONE, GONE}, true, true},
+        {{.capacity = MB}, {ROOMY, GONE}, true, true},
+        {{.capacity = MB}, {ROOMY, LOG_DAMAGED}, true, true},
+        {{.capacity = MB, .state = 600000}, {ROOMY, ROOMY}, true, false},
+        {{.capacity = MB, .state = 700000}, {ROOMY, ROOMY}, false, true},
+        {{.capacity = 0}, {ROOMY, ROOMY}, false, true},
+        {{.free = MB, .log_apart = true, .log_capacity = 5 * MB}, {ROOMY, ROOMY}, false, true},
+        {{.free = MB, .log_apart = true, .log_capacity = 50 * MB}, {ROOMY, ROOMY}, true, false},
+        {{.capacity = MB, .free = 81000}, {ROOMY, ROOMY}, true, false},
+        {{.capacity = MB, .free = MB}, {ROOMY, GONE}, false, false},
+    };
+    node.options.space = (struct space_options){.log_bytes = LOG_BYTES};
+    start();
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct disk_measure disk = rows[i].disk;
+        disk.flushed = replica_flushed_bytes(node.replica);
+        replica_disk_measured(node.replica, &disk);
+        hear_for_a_while(rows[i].peers);
+        if (node_status().space.crowded != rows[i].crowded || (causes() != 0) != rows[i].alarm) {
+            fail_msg("row %zu has the causes %u", i, causes());
+        }
+        node_pass(100000);
+        assert_int_equal(gossip_message_of(node_sent(MSG_REPLICA_GOSSIP)).disk_short,
+                         rows[i].crowded || rows[i].alarm);
+    }
 }
 
 TEST(test_replica_space_garbage_is_removed_when_the_disk_needs_it)

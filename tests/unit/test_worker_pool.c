@@ -76,3 +76,22 @@ TEST(test_worker_pool_idle_threads_share_a_large_job_and_leave_one_free)
     assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
     assert_int_equal(uv_loop_close(&loop), 0);
 }
+
+TEST(test_worker_pool_only_the_progress_of_slow_jobs_ends_a_stall)
+{
+    enum { MS = 1000 };
+    struct worker_pool pool = {.count = 2, .backlog = {1, 100}};
+    assert_int_equal(worker_pool_stalled_us(&pool, 1000 * MS), 0);
+    for (uint64_t ms = 10; ms <= 500; ms += 10) {
+        pool.progress[1].steps++;
+        worker_pool_done(&pool, (struct pool_ticket) {.worker = 1, .units = 1}, 1, 1);
+        assert_int_equal(worker_pool_stalled_us(&pool, (1000 + ms) * MS), ms * MS);
+    }
+    pool.progress[1].steps++;
+    assert_int_equal(worker_pool_stalled_us(&pool, 3000 * MS), 0);
+    assert_int_equal(worker_pool_stalled_us(&pool, 4000 * MS), 1000 * MS);
+    worker_pool_done(&pool, (struct pool_ticket) {.worker = 0, .units = 1}, 1, 1);
+    worker_pool_done(&pool, (struct pool_ticket) {.worker = 1, .units = 50}, 1, 1);
+    assert_int_equal(worker_pool_stalled_us(&pool, 5000 * MS), 0);
+    assert_int_equal(worker_pool_stalled_us(&pool, 9000 * MS), 0);
+}
