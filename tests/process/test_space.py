@@ -7,6 +7,8 @@ import shutil
 import subprocess
 import urllib.request
 
+import pytest
+
 from commands import done
 from load import BENCH
 from small_disk import Disk
@@ -158,6 +160,54 @@ def test_disk_that_others_fill_stops_puts_until_it_is_free():
         wait_for(lambda: alarms(c) == {1: "disk"}, "the alarm")
         assert disk.remount("size=160m")
         wait_for(lambda: takes_puts(c), "puts")
+
+
+def test_disk_that_others_fill_stops_puts_only_without_a_quorum_that_has_space():
+    with Cluster(sections=SMALL) as c, Disk(c, 1, "160m") as disk, Disk(c, 2, "160m") as second:
+        c.start()
+        disk.fill(20 * MIB)
+        c[1].says("is filling up with other files")
+        assert [c[i].metric("synod_disk_crowded") for i in c.ids] == [1, 0, 0]
+        why = c.cli("why").stdout.decode()
+        assert "problem: n1: other files fill the disk" in why and "free space on that disk" in why, why
+        wait_for(lambda: not alarms(c) and takes_puts(c), "puts")
+
+        c.kill(3)
+        wait_for(lambda: alarms(c) == {1: "disk"}, "the alarm, once the cluster needs that disk")
+        advice = run(c, "alarm", "list")
+        assert "other files fill the disk of member 1" in advice and "synod del" not in advice, advice
+        c.start(3)
+        wait_for(lambda: not alarms(c) and takes_puts(c), "puts")
+
+        second.fill(20 * MIB)
+        wait_for(lambda: alarms(c) == {1: "disk", 2: "disk"}, "two alarms")
+        os.unlink(f"{second.path}/stranger")
+        c[2].says("enough free space again")
+        wait_for(lambda: not alarms(c) and takes_puts(c), "puts")
+
+        disk.fill(0)
+        wait_for(lambda: c.cli("put", "a", "x" * 100000, node=2) and not c[1].running(), "the node to stop")
+        wait_for(lambda: c.cli("put", "last", "1").returncode == OK, "a put")
+        os.unlink(f"{disk.path}/stranger")
+        c.start(1)
+        assert c.get("last", node=1) == "1"
+        c.wait_equal()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("other_mib", [0, 20])
+@pytest.mark.parametrize("value_size", [200, 30000, 1000000])
+def test_store_does_not_outgrow_the_smallest_disk(value_size, other_mib):
+    with Cluster(sections=SMALL) as c, Disk(c, 3, "160m") as disk:
+        disk.fill((160 - other_mib) * MIB)
+        c.start()
+        keys = flood(c, value_size)
+        c[3].says("alarm NOSPACE: node 3")
+        assert "other files" not in c[3].log()
+        c.restart(3)
+        assert c.get(keys[-1], node=3) == "1"
+        make_room(c)
+        c.wait_equal()
 
 
 def compacted(c, revision, node=None):

@@ -21,6 +21,7 @@ import pytest
 from cgroups import MIB, LimitedCluster
 from interface import upgrade_sources
 from load import BENCH, check, wait_for_entry
+from small_disk import Disk
 from synod_cluster import (LOCAL, OK, PATIENCE, REFUSED, ROOT, STEADY, SYNOD, Cluster, free_ports, synod,
                            wait_for)
 
@@ -495,3 +496,21 @@ def test_the_log_names_a_member_that_is_too_old_to_show_it():
         install(c, SYNOD, 1)
         table = run(c, "log")
         assert "put a=1" in table and "n2 (too old)" in table and "n3 (too old)" in table, table
+
+
+@pytest.mark.long
+def test_disk_that_others_fill_stops_puts_only_at_a_node_of_1_6():
+    small = {"limits": {"log_keep_bytes": MIB, "call_bytes_max": 2 * MIB}, "storage": {"state_write_buffer_bytes": MIB}}
+    with Cluster(sections=small) as c, Disk(c, 1, "160m") as new_disk, Disk(c, 2, "160m") as old_disk:
+        c.program = old("1.6.0")
+        c.start()
+        install(c, SYNOD, 1)
+        old_disk.fill(20 * MIB)
+        wait_for(lambda: "NOSPACE" in run(c, "alarm list"), "the old node's alarm")
+        new_disk.fill(20 * MIB)
+        c[1].says("is filling up with other files")
+        assert "space exceeded" in run(c, "put a 1", code=REFUSED, node=1)
+        Path(old_disk.path, "stranger").unlink()
+        wait_for(lambda: all(c.cli("put", "a", "1", node=i).returncode == OK for i in c.ids), "puts")
+        assert "other files fill the disk" in run(c, "why", code=REFUSED, program=old("1.6.0"))
+        c.wait_equal()
