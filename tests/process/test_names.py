@@ -162,6 +162,7 @@ def test_by_default_a_member_counts_only_at_its_name():
             c[2].says("connected to node 1")
             assert c.cli("put", "k", "v", node=1, flags=["--timeout=3s"]).returncode != OK
             assert "connected to node 2" not in c[1].log()
+            assert "deprecated" not in c[1].log()
         names(a="127.0.0.11", b="127.0.0.1")
         accepts_a_put(c)
 
@@ -185,6 +186,7 @@ def test_a_member_serves_before_its_name_has_followed():
         move(c[2])
         accepts_a_put(c)
         wait_for(lambda: warns_of_name(c), "a warning")
+        assert [c[n].log().count("SYNOD_PEER_FALLBACK is deprecated") for n in (1, 2)] == [1, 2], "one for each start"
         names(a="127.0.0.11", b="127.0.0.12 127.0.0.1")
         wait_for(lambda: not warns_of_name(c), "the end of the warning")
         accepts_a_put(c)
