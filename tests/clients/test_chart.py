@@ -89,9 +89,9 @@ def test_only_false_turns_off_the_bootstrap_and_the_manifests_repeat(value, boot
     assert f'bootstrap: "{json.dumps(bootstraps)}"' in first
 
 
-def test_members_may_use_fallback_addresses():
-    members = render({}, "template", "synod", "--show-only=templates/members.yaml").stdout
-    assert '{name: SYNOD_PEER_FALLBACK, value: "1"}' in members
+def test_no_pod_uses_fallback_addresses():
+    text = render(SECURE, "template", "synod").stdout
+    assert "SYNOD_ENDPOINTS" in text and "SYNOD_PEER_FALLBACK" not in text
 
 
 def test_no_pod_names_a_user_if_the_platform_assigns_one():

@@ -42,7 +42,7 @@ start dns coredns
 for n in 1 2 3; do node_up $n; done
 
 # Volumes can follow their pod to any node, as a cloud's disks do.
-for i in $(seq 60); do mkdir -p "pv/$i"; echo "---
+for i in $(seq 90); do mkdir -p "pv/$i"; echo "---
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: pv$i}, spec: {capacity: {storage: 50Gi}, accessModes: [ReadWriteOnce], local: {path: $PWD/pv/$i},
  nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]}]}}}}"
 done | kubectl create -f - >/dev/null

@@ -44,9 +44,7 @@ upgrade() {
   runs_image local
 }
 
-# The hook of chart 1.5.0 does not wait for DNS, so the guide says to.
 rollback() {
-  await 180 sh -c '! synod why | grep "does not lead to"'
   helm rollback synod --wait --wait-for-jobs --timeout 14m
   healthy 3
   runs_image last

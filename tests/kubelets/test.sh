@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the Kubernetes guide inside the cluster that `run` starts, and prints a line for each step.
-# shellcheck source=tests/kubelets/steps.sh
-. "$(dirname "$0")/steps.sh"
+# shellcheck source=tests/kubelets/copies.sh
+. "$(dirname "$0")/copies.sh"
 [ "${KUBECONFIG:-}" = "$STATE/config" ] || fail "use $HERE/run, which starts a cluster for this test"
 
 plain() {
@@ -25,9 +25,19 @@ moved() {
   uninstall >/dev/null
 }
 
+copied() {
+  steps install_with_archiver replace_two_members copy_beside_the_original restore_under_the_same_names rescue_a_copy
+  uninstall >/dev/null
+}
+
+displaced() {
+  steps install_with_fallback lose_places_to_a_copy take_places_back save_every_volume upgrade_only_the_chart
+  uninstall >/dev/null
+}
+
 # These mostly wait, so they run side by side, each in a namespace of its own.
 running=()
-for story in plain secure moved; do
+for story in plain secure moved copied displaced; do
   (
     use $story
     $story

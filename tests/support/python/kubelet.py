@@ -87,7 +87,11 @@ class Pod:
             if source == "value":
                 variables[variable["name"]] = expand(variable["value"], variables)
             elif source == "fieldRef":
-                fields = {"metadata.name": self.name, "status.podIPs": self.machine.address}
+                fields = {
+                    "metadata.name": self.name,
+                    "metadata.namespace": "default",
+                    "status.podIPs": self.machine.address,
+                }
                 variables[variable["name"]] = fields[ref["fieldPath"]]
             else:
                 data = self.data({"secretKeyRef": "secrets", "configMapKeyRef": "configmaps"}[source], ref["name"])

@@ -34,7 +34,7 @@ check_pods() {
   done
 }
 
-# The pauses outlast the usual DNS cache of 30 s, because a pod is ready before its name has followed.
+# The pauses outlast the usual DNS cache of 30 s, which may hold the old address of a restarted pod.
 check_health() {
   for pause in 0 5 10 20; do
     sleep $pause

@@ -3,6 +3,9 @@
 # arguments. Every step may be repeated, and tries until it succeeds.
 set -u
 trap 'exit 1' TERM INT
+# shellcheck source=cluster-configs/helm/synod/files/origin.sh
+. /etc/synod/origin.sh
+exit_if_copy
 export SYNOD_ENDPOINTS="$SERVICE"
 
 retry() {

@@ -3,6 +3,8 @@
 # 'synod member replace', which needs a quorum. It never bootstraps a cluster; setup.sh does that.
 set -u
 trap 'exit 0' TERM INT
+# shellcheck source=cluster-configs/helm/synod/files/origin.sh
+. /etc/synod/origin.sh
 data=/var/lib/synod/data
 
 # The settings are part of the pod, so a container that restarts keeps them until an upgrade has
@@ -32,10 +34,9 @@ may_bootstrap() {
 
 if [ -n "${STOPPED:-}" ]; then
   echo "$POD runs no member while the variable STOPPED is set, so its data can be copied" >&2
-  sleep infinity &
-  wait $!
-  exit
+  idle
 fi
+idle_if_copy
 
 said=
 while :; do

@@ -1,5 +1,8 @@
 #!/bin/sh
 # Runs before Kubernetes stops a member, which serves on meanwhile.
+# shellcheck source=cluster-configs/helm/synod/files/origin.sh
+. /etc/synod/origin.sh
+if pod_is_copy; then exit 0; fi
 
 # The Service needs a moment to stop sending new connections here.
 sleep 5

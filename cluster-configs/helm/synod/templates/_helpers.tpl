@@ -93,9 +93,17 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* The variables with which 'synod' logs in as root, and those that the scripts share. */}}
+{{/* The functions of origin.sh, for a command that may run beside the ConfigMap of an older chart. */}}
+{{- define "synod.origin" -}}
+{{ .Files.Get "files/origin.sh" | trim }}
+{{- end }}
+
+{{/* The variables with which 'synod' logs in as root, and those that the scripts share. Kubernetes
+fills in the namespace, so that even 'kubectl exec' in a copied pod does not reach the original. */}}
 {{- define "synod.env" -}}
-- {name: SERVICE, value: {{ include "synod.endpoint" . | quote }}}
+- name: NAMESPACE
+  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+- {name: SERVICE, value: "{{ include "synod.scheme" . }}://{{ include "synod.name" . }}.$(NAMESPACE).svc:2379"}
 {{- if .Values.tls.secret }}
 - {name: SYNOD_CACERT, value: /etc/synod-{{ if .Values.tls.separateIssuers }}server{{ else }}client{{ end }}/ca.crt}
 {{- end }}
@@ -109,7 +117,8 @@ securityContext:
   valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password, optional: {{ hasKey $ "optional" }}}}
 {{- end }}
 - {name: NAME, value: {{ include "synod.name" . | quote }}}
-- {name: DOMAIN, value: {{ include "synod.domain" . | quote }}}
+- {name: DOMAIN, value: "{{ include "synod.name" . }}-peers.$(NAMESPACE).svc"}
+- {name: ORIGIN, value: {{ include "synod.domain" . | quote }}}
 - name: POD_IPS
   valueFrom: {fieldRef: {fieldPath: status.podIPs}}
 - name: BOOTSTRAPPED

@@ -28,7 +28,8 @@ spec:
           command:
             - sh
             - -c
-            - |
+            - | {{- include "synod.origin" . | nindent 14 }}
+              idle_if_copy
               case $POD_IPS in *:*) any='[::]' ;; *) any=0.0.0.0 ;; esac
               # An image of release 1.5.0 or older lacks this flag.
               if synod archive run --help | grep -q -e --rotate; then set -- --rotate; fi

@@ -15,7 +15,7 @@ data:
   synod.yaml: |
     {{- include "synod.settings" . | nindent 4 }}
     {{- include "synod.members" . | nindent 4 }}
-  {{- (.Files.Glob "files/{setup,start,stop}.sh").AsConfig | nindent 2 }}
+  {{- (.Files.Glob "files/{origin,setup,start,stop}.sh").AsConfig | nindent 2 }}
 ---
 # The setup job adds the key 'bootstrapped' here. It outlasts the volumes, upgrades and rollbacks.
 apiVersion: v1

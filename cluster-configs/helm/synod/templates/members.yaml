@@ -49,8 +49,6 @@ spec:
             {{- include "synod.env" . | nindent 12 }}
             - {name: SETTINGS, value: {{ include "synod.settings" . | replace "$" "$$" | quote }}}
             - {name: TMPDIR, value: /var/lib/synod}
-            # This needs a guarantee that no member runs twice, which a StatefulSet gives.
-            - {name: SYNOD_PEER_FALLBACK, value: "1"}
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             # With 'kubectl exec', commands ask this member, because the Service needs a quorum.

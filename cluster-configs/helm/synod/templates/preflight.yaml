@@ -35,7 +35,9 @@ spec:
           command:
             - sh
             - -c
-            - | {{- .Files.Get "files/preflight.sh" | replace "$" "$$" | trim | nindent 14 }}
+            - | {{- include "synod.origin" . | nindent 14 }}
+              exit_if_copy
+              {{- .Files.Get "files/preflight.sh" | replace "$" "$$" | trim | nindent 14 }}
             - preflight.sh
             - {{ .Values.preflight | default "all" }}
             - {{ quote .Values.replicas }}
