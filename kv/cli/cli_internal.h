@@ -299,6 +299,8 @@ int cli_change(struct cli *cli, struct Api__ChangeRequest *request, const char *
 
 /* ---- cli_status.c ---- */
 
+enum cli_responder { RESPONDER_EXPECTED, RESPONDER_OTHER_NODE, RESPONDER_OTHER_CLUSTER };
+
 /* What one endpoint answered. */
 struct cli_node_status {
     uint8_t outcome;                                /* enum client_outcome */
@@ -306,6 +308,8 @@ struct cli_node_status {
     const char *error;                              /* unless CLIENT_OK */
     const struct Api__StatusResponse *status;       /* CLIENT_OK; it has a header */
     const struct Api__ConfigurationResponse *known; /* its members; NULL if it is no Synod node */
+    enum cli_responder responder; /* whether the row has failed because of who has responded */
+    uint64_t missing;             /* the member that cli_ask_members has missed there, or 0 */
 };
 
 /* Asks every endpoint at once; rows are as many as endpoints. Gives an exit code: of connecting,
@@ -314,6 +318,18 @@ int cli_ask_status(struct cli *cli, struct cli_node_status *rows);
 /* The same; then it adds the other members to the endpoints, and asks those. If it had to wait for
  * a node in vain, it asks the others once more. */
 int cli_ask_members(struct cli *cli, struct cli_node_status *rows);
+/* What the rows mean to kv/why, in their order; it borrows from them. */
+struct why_views cli_views(const struct cli *cli, const struct cli_node_status *rows);
+void cli_print_status(struct cli *cli, const struct cli_node_status *rows);
+/* Prints "quorum: 2 of 3, leader n2", unless cli->json. Gives CLI_OK if the cluster can serve. */
+int cli_print_quorum(struct cli *cli, const struct cli_node_status *rows);
+/* Writes the fields that `status -w json` has for one endpoint. */
+void cli_write_status(struct json *j, const char *endpoint, const struct cli_node_status *row);
+/* CLI_OK when all have answered. */
+int cli_status_exit(const struct cli_node_status *rows, uint32_t count);
+
+/* ---- member_address.c ---- */
+
 /* The part of an endpoint behind its scheme, if it has one. */
 const char *cli_without_scheme(const char *endpoint);
 /* Whether the node that knows this hears the member, and has it at this endpoint. */
@@ -328,15 +344,6 @@ bool cli_trusts(const struct cli *cli, const struct cli_node_status *rows, uint3
  * has no address, or has not joined. */
 const char *cli_member_endpoint(struct cli *cli, const struct Api__ConfigurationMember *m,
                                 const char *like);
-/* What the rows mean to kv/why, in their order; it borrows from them. */
-struct why_views cli_views(const struct cli *cli, const struct cli_node_status *rows);
-void cli_print_status(struct cli *cli, const struct cli_node_status *rows);
-/* Prints "quorum: 2 of 3, leader n2", unless cli->json. Gives CLI_OK if the cluster can serve. */
-int cli_print_quorum(struct cli *cli, const struct cli_node_status *rows);
-/* Writes the fields that `status -w json` has for one endpoint. */
-void cli_write_status(struct json *j, const char *endpoint, const struct cli_node_status *row);
-/* CLI_OK when all have answered. */
-int cli_status_exit(const struct cli *cli, const struct cli_node_status *rows);
 
 /* ---- cli_output.c ---- */
 

@@ -85,8 +85,9 @@ const char *one_cluster_compare(struct cli *cli, struct cli_node_status *rows, u
     }
     for (uint32_t i = given; i < cli->endpoints_count; i++) {
         if (one_cluster_differs(id_of(&rows[i]), id)) {
-            rows[i] =
-                (struct cli_node_status) {.outcome = CLIENT_REFUSED, .error = ONE_CLUSTER_FOREIGN};
+            const uint64_t missing = rows[i].missing;
+            rows[i] = ONE_CLUSTER_FOREIGN_ROW;
+            rows[i].missing = missing;
         }
     }
     return tell_outsiders(cli, rows, given);

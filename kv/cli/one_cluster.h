@@ -13,7 +13,10 @@
 struct Api__ResponseHeader;
 
 #define ONE_CLUSTER_VERDICT "the endpoints belong to different clusters"
-#define ONE_CLUSTER_FOREIGN "another cluster responds at this address"
+#define ONE_CLUSTER_FOREIGN_ROW                                                                    \
+    ((struct cli_node_status) {.outcome = CLIENT_REFUSED,                                          \
+                               .responder = RESPONDER_OTHER_CLUSTER,                               \
+                               .error = "another cluster responds at this address"})
 
 /* Whether both ids are known, and are not the same. */
 bool one_cluster_differs(uint64_t a, uint64_t b);

@@ -263,8 +263,9 @@ bool client_speaks_tls(const struct tls_files *f, const char *name)
     return url_speaks_tls(&url, f->ca != NULL || f->cert != NULL || f->key != NULL);
 }
 
-static int endpoint_init(struct client *c, const char *name, struct buf *error)
+int client_add_endpoint(struct client *c, const char *name, struct buf *error)
 {
+    ASSERT(c->servers_count < CLIENT_ENDPOINTS_MAX);
     struct client_server *e = &c->servers[c->servers_count];
     struct client_conn_options options = {
         .loop = c->loop,
@@ -334,7 +335,7 @@ int client_new(struct uv_loop_s *loop, const struct client_options *options,
     c->handles->timer.data = c;
     c->open = 2;
     for (uint32_t i = 0; i < options->endpoints_count && err == OK; i++) {
-        err = endpoint_init(c, options->endpoints[i], error);
+        err = client_add_endpoint(c, options->endpoints[i], error);
     }
     if (err != OK) {
         client_close(c);

@@ -170,6 +170,10 @@ struct client_request {
 MUST_USE int client_new(struct uv_loop_s *loop, const struct client_options *options,
                         struct client **ret_client, struct buf *error);
 
+/* Adds an endpoint, and keeps the connections to the others. There must be fewer than
+ * CLIENT_ENDPOINTS_MAX. Errors: as for client_new. */
+MUST_USE int client_add_endpoint(struct client *c, const char *name, struct buf *error);
+
 /* Ends all calls (without on_done) and closes. The loop must run on, and then frees the client.
  * Legal in on_done and on_message. */
 void client_close(struct client *c);

@@ -54,7 +54,8 @@ def verdict(c, code):
         """The command gives each member a second to say who it is, and leaves out one that is late."""
         result = c.cli("hash", "-w", "json", node=1)
         members = json.loads(result.stdout or "{}").get("members")
-        late = not members or any("error" in m and "refused" not in m["error"] for m in members)
+        late = not members or any("refused" not in m["error"] and "another cluster" not in m["error"]
+                                  for m in members if "error" in m)
         return None if late else result
     result = wait_for(ask, "every member that runs to answer")
     assert result.returncode == code, result
@@ -73,7 +74,7 @@ def test_hash_is_equal_after_a_restart_and_a_state_transfer():
         assert before["verdict"] == "incomplete" and "error" in before["members"][2], before
         wait_for(lambda: all(c[i].metric("synod_log_first_index") > 3 for i in (1, 2)), "a trim")
         c.start(3)
-        assert "installed the snapshot" in c[3].log()
+        c[3].says("installed the snapshot")
         c.restart(2)
         after = verdict(c, OK)
         assert {m["hash"] for m in after["members"]} == {before["members"][0]["hash"]}, after

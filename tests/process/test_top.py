@@ -230,7 +230,7 @@ def test_without_tls_no_password_goes_to_the_port_of_a_dead_member():
                     for command in "why", "status":
                         synod(command, *root)
                     for command in ["defrag", "--cluster"], ["hash"]:
-                        r = wait_for(lambda: b"add this address to --endpoints" in (r := synod(*command, *root)).stdout
+                        r = wait_for(lambda: b"(n2) was not reached: another" in (r := synod(*command, *root)).stdout
                                      and r, "the advice")
                     assert r.returncode == TIMED_OUT  # not 1, which says that two members differ
                     t.shows(r"^a +\d+  1$", keys="2")

@@ -66,7 +66,7 @@ static int tell_failure(struct cli *cli, const struct cli_node_status *rows, boo
     const struct why_views views = cli_views(cli, rows);
     const struct why_quorum q = why_quorum(&views);
     if (q.witness == NULL) {
-        int code = cli_status_exit(cli, rows);
+        int code = cli_status_exit(rows, cli->endpoints_count);
         return cli_fail(cli, code == CLI_OK ? CLI_REFUSED : code,
                         "no Synod node responds (%s: %s); start the nodes with --wait-for-init, or "
                         "specify another with --endpoints",

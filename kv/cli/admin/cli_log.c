@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "kv/cli/admin/log_grid.h"
+#include "kv/cli/member_finder.h"
 #include "kv/cli/one_cluster.h"
 #include "kv/why/why.h"
 #include "net/http/grpc.h"
@@ -51,24 +52,6 @@ static void give_up(struct query *q, uint32_t column, const char *remark, const 
 
 /* ---- The members ---- */
 
-/* Returns the endpoint at which the member has answered, or else the one with its address, or -1.
- */
-static int32_t find_endpoint(const struct cli *cli, const struct cli_node_status *rows,
-                             uint64_t cluster, const Api__ConfigurationMember *m)
-{
-    int32_t found = -1;
-    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
-        const Api__StatusResponse *s = rows[i].status;
-        if (s != NULL && s->header->member_id == m->id && s->header->cluster_id == cluster) {
-            return (int32_t) i;
-        }
-        if (strcmp(m->client, cli_without_scheme(cli->endpoints[i])) == 0) {
-            found = (int32_t) i;
-        }
-    }
-    return found;
-}
-
 /* Says what is special about a member that answers, by its own view of the cluster. */
 static const char *remark_of(const struct cli_node_status *row, const struct why_quorum *cluster)
 {
@@ -97,25 +80,21 @@ static void add_member(struct query *q, const struct cli_node_status *rows,
                        const struct why_quorum *cluster, const Api__ConfigurationMember *m)
 {
     const uint64_t cluster_id = cluster->witness->status->header->cluster_id;
-    const int32_t endpoint = find_endpoint(q->cli, rows, cluster_id, m);
-    const Api__StatusResponse *status = endpoint < 0 ? NULL : rows[endpoint].status;
+    const struct found_member found =
+        member_finder_find(q->cli, rows, (struct sought_member) {cluster_id, m->id, m->client});
     const uint32_t i = q->grid.count++;
-    q->sources[i] = (struct source) {.id = m->id, .endpoint = endpoint, .next = 1};
+    q->sources[i] = (struct source) {.id = m->id, .endpoint = found.endpoint, .next = 1};
     q->grid.columns[i].name = m->name[0] != '\0' ? m->name : cli_format(q->cli, "%u", m->id);
     if (m->invited) {
         give_up(q, i, "invited", "its node has not joined yet");
-    } else if (endpoint < 0) {
-        give_up(q, i, "unreachable", "its client address is unknown; add it to --endpoints");
-    } else if (rows[endpoint].outcome == CLIENT_TIMED_OUT) {
+    } else if (found.is.outcome == CLIENT_TIMED_OUT) {
         give_up(q, i, "unreachable", "no response in time");
-    } else if (status == NULL) {
-        give_up(q, i, "unreachable", rows[endpoint].error);
-    } else if (status->header->member_id != m->id || status->header->cluster_id != cluster_id) {
-        give_up(q, i, "unreachable", "another node responds at its address");
-    } else if (lacks_state(status)) {
+    } else if (found.is.outcome != CLIENT_OK) {
+        give_up(q, i, "unreachable", found.is.error);
+    } else if (lacks_state(found.is.status)) {
         give_up(q, i, "no state", "it shows no log before it has a state, which holds the users");
     } else {
-        q->grid.columns[i].remark = remark_of(&rows[endpoint], cluster);
+        q->grid.columns[i].remark = remark_of(&found.is, cluster);
     }
 }
 

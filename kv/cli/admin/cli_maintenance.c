@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/member_finder.h"
 #include "kv/cli/one_cluster.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -18,80 +19,108 @@ enum {
 };
 
 struct node {
+    struct sought_member member; /* Its id is 0 if any node at the endpoint will do. */
+    const char *name;
+    int32_t endpoint;
     struct cli_node_status is; /* with the first error of any call */
     void *answer;
 };
 
-/* The client addresses of the members take the place of the endpoints. */
-static int find_members(struct cli *cli)
+struct nodes {
+    struct node at[CLIENT_ENDPOINTS_MAX];
+    uint32_t count;
+};
+
+/* Makes a node for each member. It uses MemberList, so that the commands also work with etcd. */
+static int list_members(struct cli *cli, struct nodes *nodes)
 {
     Api__MemberListRequest request = API__MEMBER_LIST_REQUEST__INIT;
     const struct cli_question question = {.path = CLIENT_MEMBER_LIST,
                                           .request = &request.base,
                                           .answer = &api__member_list_response__descriptor};
     struct ProtobufCMessage *answer;
-    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX] = {0};
-    const char *urls[CLIENT_ENDPOINTS_MAX];
-    uint32_t count = 0;
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    const uint32_t given = cli->endpoints_count;
     int code = cli_ask(cli, &question, &answer);
-    if (code == CLI_OK && cli->login.user[0] != '\0') {
-        code = cli_ask_status(cli, rows); /* whom they hear */
+    if (code == CLI_OK) {
+        code = cli_ask_status(cli, rows);
+    }
+    if (code == CLI_OK) {
+        code = one_cluster_check(cli, rows, given);
     }
     if (code != CLI_OK) {
         return code;
     }
+    client_blocking_free(cli->client); /* The next client repeats no call. */
+    cli->client = NULL;
     const Api__MemberListResponse *list = (const Api__MemberListResponse *) answer;
-    cli->cluster_id = list->header == NULL ? 0 : list->header->cluster_id;
-    for (size_t i = 0; i < list->n_members && i < CLIENT_ENDPOINTS_MAX; i++) {
+    const uint64_t cluster = list->header == NULL ? 0 : list->header->cluster_id;
+    for (size_t i = 0; code == CLI_OK && i < list->n_members && i < CLIENT_ENDPOINTS_MAX; i++) {
         const Api__Member *m = list->members[i];
+        const char *url = m->n_clienturls > 0 ? m->clienturls[0] : "";
+        url += strncmp(url, "http://", 7) == 0 ? 7 : 0;
         if (m->islearner) {
             cli_note("skipping member %.60s: a learner does not accept this call", m->name);
-        } else if (m->n_clienturls > 0) { /* else it has never started */
-            const char *url = m->clienturls[0];
-            cli->guests |= (uint32_t) !cli_trusts(cli, rows, cli->endpoints_count, m->id, url)
-                           << count;
-            urls[count++] = url + (strncmp(url, "http://", 7) == 0 ? 7 : 0);
+        } else if (url[0] != '\0' || m->name[0] != '\0') { /* else it has never started */
+            const struct sought_member member = {cluster, m->id, url};
+            nodes->at[nodes->count++] = (struct node){.member = member, .name = m->name};
+            code = member_finder_add(cli, rows, given, member);
         }
     }
-    memcpy(cli->endpoints, urls, count * sizeof *urls);
-    cli->endpoints_count = count;
-    client_blocking_free(cli->client);
-    cli->client = NULL;
-    return CLI_OK;
-}
-
-/* A node that hangs shows here, within the usual time-out. */
-static int ask_status(struct cli *cli, struct node *nodes)
-{
-    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
-    cli->once = true;
-    int code = cli_ask_status(cli, rows);
-    for (uint32_t i = 0; code == CLI_OK && i < cli->endpoints_count; i++) {
-        nodes[i] = (struct node){.is = rows[i]};
+    if (code == CLI_OK && nodes->count == 0) {
+        return cli_fail(cli, CLI_REFUSED, "the node knows no members yet; see 'synod why'");
     }
     return code;
 }
 
-/* Asks the nodes from `first` to before `end` at once, but none that has failed. */
-static void ask(struct cli *cli, struct node *nodes, uint32_t first, uint32_t end,
+/* A node that hangs shows here, within the usual time-out. */
+static int ask_status(struct cli *cli, struct nodes *nodes)
+{
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    cli->once = true;
+    int code = cli_ask_status(cli, rows);
+    for (uint32_t i = 0; code == CLI_OK && i < nodes->count; i++) {
+        struct node *n = &nodes->at[i];
+        const struct found_member found = n->member.id == 0
+                                              ? (struct found_member){(int32_t) i, rows[i]}
+                                              : member_finder_find(cli, rows, n->member);
+        *n = (struct node){n->member, n->name, found.endpoint, found.is, NULL};
+    }
+    return code;
+}
+
+/* A proxy may pass each call to another member, so the one that has answered is checked again. */
+static void verify(struct cli *cli, struct node *n, const Api__ResponseHeader *header)
+{
+    if (n->member.id != 0 && header != NULL) {
+        member_finder_verify(cli, header, n->member, &n->is);
+        n->answer = n->is.outcome == CLIENT_OK ? n->answer : NULL;
+    }
+}
+
+/* Asks these nodes at once, but none that has failed. */
+static void ask(struct cli *cli, struct node *nodes, uint32_t nodes_count,
                 const struct cli_question *question)
 {
     struct client_request requests[CLIENT_ENDPOINTS_MAX];
     struct client_result results[CLIENT_ENDPOINTS_MAX];
+    struct node *asked[CLIENT_ENDPOINTS_MAX];
     struct blob *message = pb_blob(question->request);
     uint32_t count = 0;
-    for (uint32_t i = first; i < end; i++) {
-        if (nodes[i].is.outcome == CLIENT_OK) {
+    for (struct node *n = nodes; n < nodes + nodes_count; n++) {
+        if (n->is.outcome == CLIENT_OK) {
+            const bool guest = (cli->guests >> n->endpoint & 1) != 0;
+            asked[count] = n;
             requests[count++] = (struct client_request){.path = question->path,
                                                         .message = message,
                                                         .timeout_ms = cli->patience_ms,
-                                                        .endpoint = (int32_t) i,
-                                                        .guest = (cli->guests >> i & 1) != 0};
+                                                        .endpoint = n->endpoint,
+                                                        .guest = guest};
         }
     }
     client_blocking_call(cli->client, requests, count, results);
     for (uint32_t i = 0; i < count; i++) {
-        struct node *n = &nodes[requests[i].endpoint];
+        struct node *n = asked[i];
         n->answer = cli_unpack(cli, &results[i], question->answer);
         n->is.outcome = results[i].outcome;
         n->is.error = arena_strdup(&cli->arena, results[i].text);
@@ -104,20 +133,26 @@ static void ask(struct cli *cli, struct node *nodes, uint32_t first, uint32_t en
 }
 
 /* Begins the node's JSON object or its line. False: it has failed, and all is said. */
-static bool print_node(struct cli *cli, struct json *j, uint32_t i, const struct node *n)
+static bool print_node(struct cli *cli, struct json *j, const struct node *n)
 {
     bool good = n->is.outcome == CLIENT_OK;
+    const char *endpoint = n->endpoint < 0 ? "-" : cli->endpoints[n->endpoint];
+    const char *error = n->is.error;
+    if (n->member.id != 0 && n->is.status == NULL) {
+        error = cli_format(cli, "member %" PRIu64 " (%.60s) was not reached: %s", n->member.id,
+                           n->name, error);
+    }
     if (!cli->json) {
-        cli_print(cli, "%.300s: ", cli->endpoints[i]);
+        cli_print(cli, "%.300s: ", endpoint);
         if (!good) {
-            cli_advise(cli, cli_format(cli, "%s%s", n->is.error, cli_advice(cli, n->is.error)));
+            cli_advise(cli, cli_format(cli, "%s%s", error, cli_advice(cli, n->is.error)));
         }
         return good;
     }
     json_begin_object(j, NULL);
-    json_text(j, "endpoint", bytes_str(cli->endpoints[i]));
+    json_text(j, "endpoint", bytes_str(endpoint));
     if (!good) {
-        json_text(j, "error", bytes_str(n->is.error));
+        json_text(j, "error", bytes_str(error));
         json_end_object(j);
     }
     return good;
@@ -126,67 +161,72 @@ static bool print_node(struct cli *cli, struct json *j, uint32_t i, const struct
 /* ---- defrag ---- */
 
 /* After a linearizable read, the node has applied the compaction that the user has just made. */
-static void catch_up(struct cli *cli, uint32_t i)
+static void catch_up(struct cli *cli, int32_t endpoint)
 {
     Api__MemberListRequest request = API__MEMBER_LIST_REQUEST__INIT;
     const struct client_request call = {.path = CLIENT_MEMBER_LIST,
                                         .timeout_ms = READ_MS,
-                                        .endpoint = (int32_t) i};
+                                        .endpoint = endpoint};
     request.linearizable = true;
     (void) cli_try(cli, call, &request.base); /* else it frees what it knows to be garbage */
 }
 
-static void defragment(struct cli *cli, struct json *j, struct node *nodes, uint32_t i)
+static void defragment(struct cli *cli, struct json *j, struct node *n)
 {
     Api__DefragmentRequest request = API__DEFRAGMENT_REQUEST__INIT;
     Api__StatusRequest status = API__STATUS_REQUEST__INIT;
-    catch_up(cli, i);
-    ask(cli, nodes, i, i + 1,
+    if (n->is.outcome == CLIENT_OK) {
+        catch_up(cli, n->endpoint);
+    }
+    ask(cli, n, 1,
         &(struct cli_question){.path = CLIENT_DEFRAGMENT,
                                .request = &request.base,
                                .answer = &api__defragment_response__descriptor});
-    ask(cli, nodes, i, i + 1,
+    const Api__DefragmentResponse *done = n->answer;
+    verify(cli, n, done == NULL ? NULL : done->header);
+    ask(cli, n, 1,
         &(struct cli_question){.path = CLIENT_STATUS,
                                .request = &status.base,
                                .answer = &api__status_response__descriptor});
-    if (!print_node(cli, j, i, &nodes[i])) {
+    const Api__StatusResponse *after = n->answer;
+    verify(cli, n, after == NULL ? NULL : after->header);
+    if (!print_node(cli, j, n)) {
         return;
     }
-    const Api__StatusResponse *after = nodes[i].answer;
     if (cli->json) {
-        json_i64(j, "before", nodes[i].is.status->dbsize);
+        json_i64(j, "before", n->is.status->dbsize);
         json_i64(j, "after", after->dbsize);
         json_i64(j, "in_use", after->dbsizeinuse);
         json_end_object(j);
     } else {
-        cli_print(cli, "%s before, %s now, %s in use\n", cli_size(cli, nodes[i].is.status->dbsize),
+        cli_print(cli, "%s before, %s now, %s in use\n", cli_size(cli, n->is.status->dbsize),
                   cli_size(cli, after->dbsize), cli_size(cli, after->dbsizeinuse));
     }
 }
 
 static int run_defrag(struct cli *cli, const struct cli_args *args)
 {
-    struct node nodes[CLIENT_ENDPOINTS_MAX];
+    struct nodes nodes = {.count = args->values[0].set ? 0 : cli->endpoints_count};
     struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
     struct json j = {.out = &cli->out};
-    int code = args->values[0].set ? find_members(cli) : CLI_OK;
-    code = code != CLI_OK ? code : ask_status(cli, nodes);
+    int code = args->values[0].set ? list_members(cli, &nodes) : CLI_OK;
+    code = code != CLI_OK ? code : ask_status(cli, &nodes);
     if (code != CLI_OK) {
         return code;
     }
     if (cli->json) {
         json_begin_array(&j, NULL);
     }
-    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
-        defragment(cli, &j, nodes, i);
+    for (uint32_t i = 0; i < nodes.count; i++) {
+        defragment(cli, &j, &nodes.at[i]);
         cli_flush(cli);
-        rows[i] = nodes[i].is;
+        rows[i] = nodes.at[i].is;
     }
     if (cli->json) {
         json_end_array(&j);
         cli_print(cli, "\n");
     }
-    return cli_status_exit(cli, rows);
+    return cli_status_exit(rows, nodes.count);
 }
 
 static const struct cli_flag defrag_flags[] = {
@@ -212,16 +252,16 @@ const struct cli_command cli_defrag = {
 /* ---- hash ---- */
 
 /* A revision of 0 becomes the newest. Waits a while until all that answer have it. */
-static int await_revision(struct cli *cli, struct node *nodes, int64_t *revision)
+static int await_revision(struct cli *cli, struct nodes *nodes, int64_t *revision)
 {
     uint64_t until_ms = cli_now_ms() + u64_max(CATCH_UP_MS, cli->timeout_ms);
     for (;;) {
         int64_t oldest = INT64_MAX;
         int64_t newest = 0;
         int code = ask_status(cli, nodes);
-        for (uint32_t i = 0; code == CLI_OK && i < cli->endpoints_count; i++) {
-            if (nodes[i].is.outcome == CLIENT_OK) {
-                int64_t has = nodes[i].is.status->header->revision;
+        for (uint32_t i = 0; code == CLI_OK && i < nodes->count; i++) {
+            if (nodes->at[i].is.outcome == CLIENT_OK) {
+                int64_t has = nodes->at[i].is.status->header->revision;
                 oldest = has < oldest ? has : oldest;
                 newest = has > newest ? has : newest;
             }
@@ -241,24 +281,19 @@ struct verdict {
     bool moving; /* a compaction came in between */
 };
 
-static bool is_foreign(const struct cli *cli, const struct node *n)
-{
-    return n->answer != NULL &&
-           one_cluster_differs(n->is.status->header->cluster_id, cli->cluster_id);
-}
-
 /* Only hashes with the same compact revision say anything about each other. */
-static struct verdict judge(const struct cli *cli, const struct node *nodes)
+static struct verdict judge(const struct cli *cli, const struct nodes *nodes)
 {
     struct verdict v = {0};
-    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
-        const Api__HashKVResponse *a = nodes[i].answer;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const Api__HashKVResponse *a = nodes->at[i].answer;
         uint32_t peers = 0;
-        v.differ |= is_foreign(cli, &nodes[i]); /* Two empty stores have equal hashes. */
-        v.denied |= cli_is_denied(nodes[i].is.error) && (cli->guests >> i & 1) == 0;
-        v.moving |= client_cause_of(nodes[i].is.error) == ERR_COMPACTED;
-        for (uint32_t k = 0; a != NULL && k < cli->endpoints_count; k++) {
-            const Api__HashKVResponse *b = nodes[k].answer;
+        v.differ |= nodes->at[i].is.responder == RESPONDER_OTHER_CLUSTER;
+        v.denied |= cli_is_denied(nodes->at[i].is.error) &&
+                    (cli->guests >> nodes->at[i].endpoint & 1) == 0;
+        v.moving |= client_cause_of(nodes->at[i].is.error) == ERR_COMPACTED;
+        for (uint32_t k = 0; a != NULL && k < nodes->count; k++) {
+            const Api__HashKVResponse *b = nodes->at[k].answer;
             bool comparable = b != NULL && b->compact_revision == a->compact_revision;
             peers += comparable;
             v.differ |= comparable && b->hash != a->hash;
@@ -269,21 +304,19 @@ static struct verdict judge(const struct cli *cli, const struct node *nodes)
     return v;
 }
 
-static void print_hashes(struct cli *cli, struct json *j, const struct node *nodes)
+static void print_hashes(struct cli *cli, struct json *j, const struct nodes *nodes)
 {
-    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
-        const Api__HashKVResponse *r = nodes[i].answer;
-        if (!print_node(cli, j, i, &nodes[i])) {
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const Api__HashKVResponse *r = nodes->at[i].answer;
+        if (!print_node(cli, j, &nodes->at[i])) {
             continue;
         }
-        uint64_t id = nodes[i].is.status->header->member_id;
+        uint64_t id = nodes->at[i].is.status->header->member_id;
         if (cli->json) {
             json_u64(j, "member", id);
             json_u64(j, "hash", r->hash);
             json_i64(j, "compact_revision", r->compact_revision);
             json_end_object(j);
-        } else if (is_foreign(cli, &nodes[i])) {
-            cli_print(cli, ONE_CLUSTER_FOREIGN "\n");
         } else if (r->compact_revision < 0) {
             cli_print(cli, "member %" PRIu64 " has hash %" PRIu32 " (never compacted)\n", id,
                       r->hash);
@@ -296,10 +329,10 @@ static void print_hashes(struct cli *cli, struct json *j, const struct node *nod
     }
 }
 
-static int print_verdict(struct cli *cli, const struct node *nodes, int64_t revision)
+static int print_verdict(struct cli *cli, const struct nodes *nodes, int64_t revision)
 {
     struct verdict v = judge(cli, nodes);
-    bool all = v.compared == cli->endpoints_count;
+    bool all = v.compared == nodes->count;
     struct json j = {.out = &cli->out};
     if (cli->json) {
         json_begin_object(&j, NULL);
@@ -319,46 +352,33 @@ static int print_verdict(struct cli *cli, const struct node *nodes, int64_t revi
                   revision);
     } else {
         cli_print(cli, "%s: %u of %u members agree at revision %" PRId64 "\n",
-                  all ? "equal" : "incomplete", v.compared, cli->endpoints_count, revision);
+                  all ? "equal" : "incomplete", v.compared, nodes->count, revision);
     }
     return v.differ || v.denied ? CLI_REFUSED : all ? CLI_OK : CLI_TIMED_OUT;
 }
 
-/* The hashes cover only the cluster of the endpoint that lists the members. */
-static int check_endpoints(struct cli *cli)
-{
-    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
-    if (cli->endpoints_count == 1) {
-        return CLI_OK;
-    }
-    const int code = cli_ask_status(cli, rows);
-    if (code != CLI_OK) {
-        return code;
-    }
-    return one_cluster_check(cli, rows, cli->endpoints_count);
-}
-
 static int run_hash(struct cli *cli, const struct cli_args *args)
 {
-    struct node nodes[CLIENT_ENDPOINTS_MAX];
+    struct nodes nodes = {0};
     Api__HashKVRequest request = API__HASH_KVREQUEST__INIT;
     const struct cli_question question = {.path = CLIENT_HASH_KV,
                                           .request = &request.base,
                                           .answer = &api__hash_kvresponse__descriptor};
-    int code = check_endpoints(cli);
-    if (code == CLI_OK) {
-        code = find_members(cli);
-    }
+    int code = list_members(cli, &nodes);
     for (uint32_t tries = 1; code == CLI_OK; tries++) {
         request.revision = args->values[0].set ? args->values[0].number : 0;
-        code = await_revision(cli, nodes, &request.revision);
+        code = await_revision(cli, &nodes, &request.revision);
         if (code != CLI_OK) {
             break;
         }
-        ask(cli, nodes, 0, cli->endpoints_count, &question);
-        struct verdict v = judge(cli, nodes);
+        ask(cli, nodes.at, nodes.count, &question);
+        for (struct node *n = nodes.at; n < nodes.at + nodes.count; n++) {
+            const Api__HashKVResponse *hash = n->answer;
+            verify(cli, n, hash == NULL ? NULL : hash->header);
+        }
+        struct verdict v = judge(cli, &nodes);
         if (v.differ || !v.moving || tries == HASH_TRIES) {
-            return print_verdict(cli, nodes, request.revision);
+            return print_verdict(cli, &nodes, request.revision);
         }
         client_blocking_wait(cli->client, CLI_RETRY_MS, -1);
     }
@@ -375,7 +395,8 @@ const struct cli_command cli_hash = {
     .summary = "check that all members have the same keys on their disks",
     .description =
         "Each member reads its keys and their history from its disk, up to one revision, and\n"
-        "hashes them. The cluster keeps serving meanwhile.\n"
+        "hashes them. The cluster keeps serving meanwhile. Members are looked for at their\n"
+        "advertised addresses and at --endpoints.\n"
         "The exit code is 0 if all agree, 1 if two differ, and 4 if some could not be compared.\n"
         "The default timeout is " HELP_NUMBER(CLI_LONG_TIMEOUT_MINUTES) " minutes.\n",
     .examples = "  synod hash\n"

@@ -12,10 +12,9 @@
 #include "base/text/json.h"
 #include "consensus/configuration.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/member_finder.h"
 #include "kv/cli/one_cluster.h"
-#include "kv/config/config.h"
 #include "kv/why/why.h"
-#include "net/address.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
@@ -127,7 +126,7 @@ int cli_print_quorum(struct cli *cli, const struct cli_node_status *rows)
     const struct why_views views = cli_views(cli, rows);
     const struct why_quorum q = why_quorum(&views);
     if (q.witness == NULL) {
-        return cli_status_exit(cli, rows); /* nobody answers, or etcd does */
+        return cli_status_exit(rows, cli->endpoints_count); /* nobody answers, or etcd does */
     }
     if (!cli->json) {
         cli_advise(cli, why_verdict(&q, &cli->arena));
@@ -137,86 +136,27 @@ int cli_print_quorum(struct cli *cli, const struct cli_node_status *rows)
 
 /* ---- From endpoints to members ---- */
 
-const char *cli_without_scheme(const char *endpoint)
-{
-    const char *mark = strstr(endpoint, "://");
-    return mark == NULL ? endpoint : mark + 3;
-}
-
-const char *cli_member_endpoint(struct cli *cli, const Api__ConfigurationMember *m,
-                                const char *like)
-{
-    struct address_text host;
-    struct config_address a = {.host = host.text};
-    /* A unix socket says nothing about the TLS of the members' ports. */
-    const char *scheme = strstr(like, "://") == NULL || strncmp(like, "http", 4) != 0 ? ""
-                         : client_speaks_tls(&cli->tls, like)                         ? "https://"
-                                                                                      : "http://";
-    bool has = !m->invited && address_split(m->client, &host, &a.port) == OK;
-    return has ? cli_address(cli, scheme, &a) : NULL;
-}
-
-bool cli_hears_at(const Api__ConfigurationResponse *known, uint64_t member, const char *endpoint)
-{
-    const Api__ConfigurationMember *m = why_member(known, (uint32_t) member);
-    const char *at = cli_without_scheme(endpoint);
-    char loopback[sizeof "127.0.0.1:65535"] = "-";
-    if (strncmp(at, "localhost:", strlen("localhost:")) == 0) {
-        (void) snprintf(loopback, sizeof loopback, "127.0.0.1%s",
-                        strchr(at, ':')); /* a port fits */
-    }
-    return m != NULL && why_hears(m) &&
-           (strcmp(m->client, at) == 0 || strcmp(m->client, loopback) == 0);
-}
-
-bool cli_trusts(const struct cli *cli, const struct cli_node_status *rows, uint32_t given,
-                uint64_t member, const char *endpoint)
-{
-    bool trusted = cli->login.user[0] == '\0' || client_speaks_tls(&cli->tls, endpoint);
-    for (uint32_t i = 0; i < given; i++) {
-        const Api__ConfigurationResponse *known = rows[i].known;
-        trusted =
-            trusted ||
-            strcmp(cli_without_scheme(cli->endpoints[i]), cli_without_scheme(endpoint)) == 0 ||
-            (known != NULL && cli_hears_at(known, known->node, cli->endpoints[i]) &&
-             cli_hears_at(known, member, endpoint));
-    }
-    return trusted;
-}
-
 int cli_ask_members(struct cli *cli, struct cli_node_status *rows)
 {
     uint32_t given = cli->endpoints_count;
     int code = ask_from(cli, 0, false, rows);
     const struct cli_node_status *witness = code == CLI_OK ? witness_of(cli, rows) : NULL;
-    for (size_t k = 0; witness != NULL && k < witness->known->n_members; k++) {
-        const Api__ConfigurationMember *m = witness->known->members[k];
-        const char *endpoint = cli_member_endpoint(cli, m, cli->endpoints[witness - rows]);
-        bool wanted = endpoint != NULL;
-        for (uint32_t i = 0; i < given; i++) {
-            const Api__StatusResponse *s = rows[i].status;
-            bool answered = s != NULL && s->header->member_id == m->id &&
-                            s->header->cluster_id == witness->status->header->cluster_id;
-            wanted = wanted && !answered &&
-                     strcmp(m->client, cli_without_scheme(cli->endpoints[i])) != 0;
-        }
-        if (wanted && cli->endpoints_count < CLIENT_ENDPOINTS_MAX) {
-            cli->guests |= (uint32_t) !cli_trusts(cli, rows, given, m->id, endpoint)
-                           << cli->endpoints_count;
-            cli->endpoints[cli->endpoints_count++] = endpoint;
-        }
+    if (witness == NULL) {
+        return code;
     }
-    if (cli->endpoints_count > given) {
-        client_blocking_free(cli->client);
-        cli->client = NULL;
+    const struct cli_node_status first_view = *witness;
+    code = member_finder_add_missing(cli, rows, (uint32_t) (witness - rows));
+    if (code == CLI_OK) {
         code = ask_from(cli, given, false, rows);
     }
     /* The others spoke a whole time-out ago, perhaps before they missed the silent node. */
     for (uint32_t i = 0; code == CLI_OK && i < cli->endpoints_count; i++) {
         if (rows[i].outcome == CLIENT_TIMED_OUT) {
-            return ask_from(cli, 0, true, rows);
+            code = ask_from(cli, 0, true, rows);
+            break;
         }
     }
+    member_finder_name_missing(cli, rows, given, first_view);
     return code;
 }
 
@@ -226,6 +166,9 @@ int cli_ask_members(struct cli *cli, struct cli_node_status *rows)
 static bool is_at(const Api__ConfigurationMember *m, const char *endpoint,
                   const struct cli_node_status *row)
 {
+    if (row->status == NULL && row->missing != 0) {
+        return row->missing == m->id;
+    }
     return row->status != NULL ? row->status->header->member_id == m->id
                                : strcmp(m->client, cli_without_scheme(endpoint)) == 0;
 }
@@ -419,6 +362,9 @@ void cli_write_status(struct json *j, const char *endpoint, const struct cli_nod
         pb_json_write(j, "Status", &row->status->base);
     } else {
         json_text(j, "Error", bytes_str(row->error));
+        if (row->missing != 0) {
+            json_u64(j, "Member", row->missing);
+        }
     }
     if (row->known != NULL) {
         write_round_trips(j, row->known);
@@ -445,20 +391,20 @@ static void print_status_json(struct cli *cli, const struct cli_node_status *row
 }
 
 /* All reachable: 0. None: as for any other command. Some: 1. */
-int cli_status_exit(const struct cli *cli, const struct cli_node_status *rows)
+int cli_status_exit(const struct cli_node_status *rows, uint32_t count)
 {
     uint32_t good = 0;
     uint32_t refused = 0;
     uint32_t unreachable = 0;
-    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         good += rows[i].outcome == CLIENT_OK;
         refused += rows[i].outcome == CLIENT_REFUSED;
         unreachable += rows[i].outcome == CLIENT_UNREACHABLE;
     }
-    if (good == cli->endpoints_count) {
+    if (good == count) {
         return CLI_OK;
     }
-    if (good > 0 || refused == cli->endpoints_count) {
+    if (good > 0 || refused == count) {
         return CLI_REFUSED;
     }
     return unreachable > 0 ? CLI_UNREACHABLE : CLI_TIMED_OUT;
@@ -522,12 +468,13 @@ static int run_status(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_status = {
     .group = "Nodes and clusters",
     .name = "status",
-    .summary = "show the state of every node, and whether the cluster can serve",
+    .summary = "show the state of every node, and whether there is a quorum",
     .description =
         "Queries --endpoints, then the other members, and prints a row for each. The last line\n"
-        "shows how many voters are connected and who leads. The exit code is 0 if the cluster can\n"
-        "serve: it has a quorum, a leader if the engine uses one, and no active alarm. Otherwise\n"
-        "it is 1, or 3 or 4 if no endpoint responds. Endpoints of different clusters give 1.\n\n"
+        "shows how many voters are connected and who leads. The exit code is 0 if the cluster has\n"
+        "a quorum, a leader if the engine uses one, and no active alarm. It ignores damage and\n"
+        "stuck writes, so use 'synod why' for health checks. Otherwise the exit code is 1, or 3\n"
+        "or 4 if no endpoint responds. Endpoints of different clusters give 1.\n\n"
         "CONFIG is the number of the node's configuration, and TERM the term or highest ballot\n"
         "(round.node) within it. LEADER is the id of the node that it follows. LAG counts the\n"
         "committed entries that it has not applied yet; '>log' means that the others have trimmed\n"

@@ -91,7 +91,7 @@ static int run_why(struct cli *cli, const struct cli_args *args)
                      : rows[i].outcome == CLIENT_TIMED_OUT ? "no response in time"
                                                            : rows[i].error);
         }
-        code = cli_status_exit(cli, rows);
+        code = cli_status_exit(rows, cli->endpoints_count);
         return cli_fail(cli, code == CLI_OK ? CLI_REFUSED : code,
                         "no node responds; start the nodes, or specify another with --endpoints");
     }

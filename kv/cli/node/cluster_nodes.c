@@ -132,7 +132,7 @@ static int show_status(const struct targets *t, const struct cli_value *format)
         print_processes(t);
         cluster_print_faults(t->cluster, &faults);
     }
-    code = code != CLI_OK ? code : cli_status_exit(cli, rows);
+    code = code != CLI_OK ? code : cli_status_exit(rows, cli->endpoints_count);
     const bool is_down = code == CLI_UNREACHABLE || code == CLI_TIMED_OUT;
     if (cluster_check_members(t->cluster, t->all) != CLI_OK && !is_down) {
         return CLI_LOCAL;

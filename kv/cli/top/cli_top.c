@@ -350,7 +350,7 @@ static int print_once(struct screen *s)
     FOR_NODES(t, n) {
         rows[n - t->nodes].outcome = n->outcome == CLIENT_OK ? CLIENT_REFUSED : n->outcome;
     }
-    return cli_status_exit(t->cli, rows);
+    return cli_status_exit(rows, t->cli->endpoints_count);
 }
 
 /* ---- The command ---- */

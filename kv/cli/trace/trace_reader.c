@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "consensus/consensus.h"
+#include "kv/cli/member_finder.h"
 #include "kv/cli/one_cluster.h"
 #include "kv/cli/trace/beats.h"
 #include "kv/why/why.h"
@@ -271,20 +272,23 @@ void trace_reader_finish(struct trace_reader *r, uint64_t wait_ms, bool until_qu
 
 /* ---- The start ---- */
 
-static void add_member(struct trace_reader *r, const struct cli_node_status *rows,
+static void add_member(struct trace_reader *r, const struct cli_node_status *rows, uint64_t cluster,
                        const Api__ConfigurationMember *m)
 {
-    int32_t endpoint = -1;
-    for (uint32_t i = 0; i < r->cli->endpoints_count; i++) {
-        if (rows[i].status != NULL
-                ? rows[i].status->header->member_id == m->id
-                : strcmp(cli_without_scheme(r->cli->endpoints[i]), m->client) == 0) {
-            endpoint = (int32_t) i;
-        }
+    const struct found_member found =
+        member_finder_find(r->cli, rows, (struct sought_member) {cluster, m->id, m->client});
+    if (found.endpoint < 0 || r->count == ARRAY_SIZE(r->nodes)) {
+        return;
     }
-    if (endpoint >= 0 && r->count < ARRAY_SIZE(r->nodes)) {
-        r->nodes[r->count++] =
-            (struct traced_node) {.reader = r, .id = m->id, .name = m->name, .endpoint = endpoint};
+    struct traced_node *n = &r->nodes[r->count++];
+    *n = (struct traced_node) {.reader = r,
+                               .id = m->id,
+                               .name = m->name,
+                               .endpoint = found.endpoint};
+    if (found.is.responder !=
+        RESPONDER_EXPECTED) { /* A node that is merely down may start later. */
+        n->refused = true;
+        note_gap(n, found.is.error);
     }
 }
 
@@ -312,14 +316,16 @@ int trace_reader_start(struct trace_reader *r)
     const struct why_views views = cli_views(cli, rows);
     const struct why_view *witness = why_quorum(&views).witness;
     for (size_t i = 0; witness != NULL && i < witness->known->n_members; i++) {
-        add_member(r, rows, witness->known->members[i]);
+        add_member(r, rows, witness->status->header->cluster_id, witness->known->members[i]);
     }
     if (r->count == 0) {
         return cli_fail(cli, CLI_REFUSED, "no node lists the members; see 'synod status'");
     }
     r->begin_us = UINT64_MAX;
     for (struct traced_node *n = r->nodes; n < r->nodes + r->count; n++) {
-        ask(n);
+        if (!n->refused) {
+            ask(n);
+        }
     }
     uint64_t begin_us = 1;
     for (struct traced_node *n = r->nodes; n < r->nodes + r->count; n++) {
