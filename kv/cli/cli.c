@@ -14,6 +14,7 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/cluster/resolver.h"
 #include "kv/cli/commands.h"
+#include "kv/cli/stray_words.h"
 #include "kv/cli/terminal.h"
 
 enum { CHUNK_SIZE = 64 * 1024, ERROR_MAX = 4096 };
@@ -295,7 +296,11 @@ static int run_command(struct cli *cli, int argc, char **argv)
         return c->run_unparsed(cli, argv + 1);
     }
     if (cli_parse(who, flags, count, argc, argv, &args, &cli->error) != OK) {
-        cli_note("%.*s", (int) cli->error.size, (const char *) cli->error.data);
+        cli_note("%.*s%s", (int) cli->error.size, (const char *) cli->error.data,
+                 c->runs_command ? "; " STRAY_COMMAND_ADVICE : "");
+        return CLI_USAGE;
+    }
+    if (stray_words_check(cli, &args) != CLI_OK) {
         return CLI_USAGE;
     }
     if (args.values[c->flags_count + COMMON_HELP].set) {

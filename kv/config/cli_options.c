@@ -351,6 +351,30 @@ static const struct cli_flag *find_autocorrected(const struct cli_flag *flags, u
     return NULL;
 }
 
+/* Records where the flags stand among the words, before the parse reorders them. */
+static void find_places(const struct cli_flag *flags, uint32_t count, const struct getopt_tables *t,
+                        int argc, char **argv, struct cli_args *args)
+{
+    enum { WORD = 1 }; /* With a leading '-' in its letters, getopt returns this for each word. */
+    char letters[1 + sizeof t->letters] = "-";
+    const struct cli_flag *last_switch = NULL;
+    uint32_t words = 0;
+    memcpy(letters + 1, t->letters, sizeof t->letters);
+    optind = 0;
+    for (int value; (value = getopt_long(argc, argv, letters, t->options, NULL)) != -1;) {
+        const struct cli_flag *flag = find_flag(flags, count, value);
+        if (flag != NULL) {
+            args->values[flag - flags].words_before = words;
+            args->values[flag - flags].by_letter = value < LONG_BASE;
+        } else if (value != WORD) {
+            return; /* The parse reports the mistake. */
+        } else if (++words == 2) {
+            args->switch_before_second = last_switch;
+        }
+        last_switch = optarg == NULL ? flag : NULL;
+    }
+}
+
 int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_count, int argc,
               char **argv, struct cli_args *ret_args, struct buf *error)
 {
@@ -359,6 +383,7 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
     ASSERT(flags_count <= CLI_FLAGS_MAX);
     make_tables(flags, flags_count, argc, argv, &tables);
     opterr = 0;
+    find_places(flags, flags_count, &tables, argc, argv, &args);
     optind = 0; /* glibc: forget an earlier parse */
     for (;;) {
         int at = optind == 0 ? 1 : optind;

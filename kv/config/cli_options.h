@@ -60,6 +60,8 @@ struct cli_value {
     bool set;
     const char *text; /* borrowed from argv, the table of flags, or cli_args.paths */
     int64_t number;
+    uint32_t words_before; /* how many words precede the flag's last occurrence */
+    bool by_letter;        /* That occurrence is the short form. */
 };
 
 struct cli_args {
@@ -68,6 +70,7 @@ struct cli_args {
     uint32_t words_count;
     uint32_t literal_count;               /* how many of the words follow "--" */
     const struct cli_flag *autocorrected; /* a word before "--" resembles this flag; or NULL */
+    const struct cli_flag *switch_before_second; /* stands right before words[1] without "=" */
     size_t paths_size;
     char paths[CLI_PATHS_SIZE]; /* the paths in which ~ was replaced */
 };

@@ -5,6 +5,9 @@
  * command line cannot carry.
  */
 #include <string.h>
+#include <unistd.h>
+
+#include <uv.h>
 
 #include "base/mem.h"
 #include "kv/cli/cli_internal.h"
@@ -136,6 +139,7 @@ static int run_put(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_put = {
     .group = "Keys and values",
     .name = "put",
+    .takes_value = true,
     CLI_WORDS("KEY [VALUE]", 1, 2, WORD_TEXT),
     .summary = "store a value under a key",
     .description =
@@ -301,7 +305,9 @@ const struct cli_command cli_get = {
 
 /* ---- del ---- */
 
-enum { DEL_PREFIX, DEL_FROM_KEY, DEL_PREV_KV, DEL_IN_PARTS };
+#define DEL_PAUSE_S 2 /* as in etcdctl */
+
+enum { DEL_PREFIX, DEL_FROM_KEY, DEL_PREV_KV, DEL_IN_PARTS, DEL_RANGE };
 
 static const struct cli_flag del_flags[] = {
     [DEL_PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
@@ -311,6 +317,8 @@ static const struct cli_flag del_flags[] = {
                      NULL},
     [DEL_IN_PARTS] = {"in-parts", 0, FLAG_SWITCH, NULL,
                       "delete a large range in many requests, not atomically", NULL},
+    [DEL_RANGE] = {"range", 0, FLAG_SWITCH, NULL, "delete up to RANGE_END without a note or pause",
+                   NULL},
 };
 
 static int run_del(struct cli *cli, const struct cli_args *args)
@@ -322,10 +330,14 @@ static int run_del(struct cli *cli, const struct cli_args *args)
         cli_make_range(cli, args, v[DEL_PREFIX].set, v[DEL_FROM_KEY].set, &del.key, &del.range_end);
 
     del.prev_kv = v[DEL_PREV_KV].set;
-    if (code == CLI_OK && args->words_count > 1 && del.range_end.len > 0) {
+    if (code == CLI_OK && args->words_count > 1 && del.range_end.len > 0 && !v[DEL_RANGE].set) {
         cli_note("synod del: note: two arguments are a range: this deletes all keys from '%.60s' "
                  "up to but excluding '%.60s'",
                  args->words[0], args->words[1]);
+        if (isatty(STDERR_FILENO)) {
+            cli_note("Press Ctrl-C within %d s to cancel; --range skips this pause.", DEL_PAUSE_S);
+            uv_sleep(DEL_PAUSE_S * 1000);
+        }
     }
     if (code == CLI_OK && v[DEL_IN_PARTS].set) {
         return del.prev_kv ? cli_fail(cli, CLI_USAGE, "give only one of --in-parts and --prev-kv")
@@ -345,11 +357,15 @@ const struct cli_command cli_del = {
     .group = "Keys and values",
     .name = "del",
     .refuses_odd_dash = true,
+    .range_advice = "add --range",
     CLI_WORDS("KEY [RANGE_END]", 1, 2, WORD_TEXT),
     .summary = "delete a key, or the keys of a range",
     .description =
         "Prints how many keys it deleted; 0 is not an error. The cluster refuses a delete for\n"
-        "which a node lacks the memory; --in-parts needs very little.\n",
+        "which a node lacks the memory; --in-parts needs very little.\n\n"
+        "With RANGE_END, deletes the keys from KEY up to but excluding RANGE_END. At a terminal,\n"
+        "it first waits " HELP_NUMBER(DEL_PAUSE_S) " seconds for Ctrl-C, "
+        "unless you give --range.\n",
     .examples = "  synod del greeting\n"
                 "  synod del --prefix user/ --prev-kv\n",
     CLI_FLAGS(del_flags),

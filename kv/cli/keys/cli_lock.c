@@ -514,6 +514,7 @@ static int run_lock(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_lock = {
     .group = "Leases and locks",
     .name = "lock",
+    .runs_command = true,
     CLI_WORDS("NAME [-- COMMAND...]", 1, WORDS_ANY, WORD_TEXT),
     .summary = "hold a lock while a command runs, or until Ctrl-C",
     .description =
@@ -554,6 +555,7 @@ static int run_elect(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_elect = {
     .group = "Leases and locks",
     .name = "elect",
+    .takes_value = true,
     CLI_WORDS("NAME [VALUE]", 1, 2, WORD_TEXT),
     .summary = "campaign in an election, or observe its leader",
     .description =

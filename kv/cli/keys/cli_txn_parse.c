@@ -12,6 +12,7 @@
 #include "base/text/text.h"
 #include "base/text/unicode.h"
 #include "kv/cli/cli_range.h"
+#include "kv/cli/stray_words.h"
 #include "kv/config/cli_options.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -312,6 +313,8 @@ struct op_words {
     uint32_t count;
     struct cli_range range; /* its flags */
     bool prev_kv, keys_only, count_only;
+    bool range_meant; /* --range */
+    bool stray_end;   /* RANGE_END looks like the value of the switch before it. */
     int64_t limit;
     int64_t revision;
     int64_t lease;
@@ -353,6 +356,8 @@ static int take_flag(struct parser *p, uint32_t *at, Api__RequestOp__RequestCase
         o->range.from_key = true;
     } else if (!get && word_is(w, "--prev-kv")) {
         o->prev_kv = true;
+    } else if (range && !get && word_is(w, "--range")) {
+        o->range_meant = true;
     } else if (get && word_is(w, "--keys-only")) {
         o->keys_only = true;
     } else if (get && word_is(w, "--count-only")) {
@@ -372,7 +377,7 @@ static int take_flag(struct parser *p, uint32_t *at, Api__RequestOp__RequestCase
 static bool is_autocorrected_flag(const struct word *w)
 {
     static const char *const names[] = {"prefix", "from-key", "prev-kv", "keys-only", "count-only",
-                                        "limit",  "rev",      "lease",   NULL};
+                                        "limit",  "rev",      "lease",   "range",     NULL};
     return word_index(&(struct word) {cli_autocorrected_name(w->text), w->quoted}, names) >= 0;
 }
 
@@ -399,6 +404,9 @@ static int sort_words(struct parser *p, Api__RequestOp__RequestCase kind,
                 if (kind == API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
                     return fail(p, "this could delete far too much", w->text);
                 }
+            }
+            if (flags && o.count == 1 && word_is(w - 1, "--prev-kv")) {
+                o.stray_end = !w->quoted && stray_words_is_boolean(w->text);
             }
             o.arguments[o.count++] = w->text;
         }
@@ -458,6 +466,11 @@ static int parse_op(struct parser *p, struct bytes line, void **ret_op)
         range->keys_only = o.keys_only;
         range->count_only = o.count_only;
         op->request_range = range;
+    } else if (o.stray_end && !o.range_meant) {
+        return fail(p,
+                    "--prev-kv takes no value, so this word would end a range; leave it out, or "
+                    "add --range",
+                    o.range.end);
     } else {
         struct Api__DeleteRangeRequest *del =
             message_new(p, &api__delete_range_request__descriptor);

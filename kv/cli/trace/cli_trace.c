@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "kv/cli/commands.h"
 #include "kv/cli/keys/cli_child.h"
+#include "kv/cli/stray_words.h"
 #include "kv/cli/trace/trace_reader.h"
 
 enum { BROADCAST_US = 20 * 1000 };
@@ -169,7 +170,7 @@ static int run_trace(struct cli *cli, const struct cli_args *args)
         return cli_fail(cli, CLI_USAGE, "give a command after --, or a time with --for");
     }
     if (args->literal_count < args->words_count) {
-        return cli_fail(cli, CLI_USAGE, "put -- before the command, so that it keeps its flags");
+        return cli_fail(cli, CLI_USAGE, STRAY_COMMAND_ADVICE);
     }
     if (max < 1 || max > DIAGRAM_EVENTS_MAX) {
         return cli_fail(cli, CLI_USAGE, "--max must be between 1 and %d", DIAGRAM_EVENTS_MAX);
@@ -201,6 +202,7 @@ static int run_trace(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_trace = {
     .group = "Faults in a local cluster",
     .name = "cluster trace",
+    .runs_command = true,
     CLI_WORDS("[-- COMMAND...]", 0, WORDS_ANY, WORD_TEXT),
     .summary = "draw the messages and syncs of a local cluster",
     .description =
