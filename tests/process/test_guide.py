@@ -5,7 +5,7 @@ import pytest
 
 from console import blocks, machine, runner
 
-START, BREAK, WATCH, REPLACE = blocks("docs/guide/local-cluster.md")
+START, BREAK, WATCH, LOSE, REPLACE = blocks("docs/guide/local-cluster.md")
 SHELL = ("unshare", "--map-root-user", "--net", "sh", "-c", "ip link set lo up && exec bash")
 
 
@@ -40,7 +40,7 @@ def test_the_protocol_is_watched(run):
 
 
 def test_a_local_node_is_replaced(run):
-    run(REPLACE + "you$ synod put a 1 --endpoints n3\nOK\n")
+    run(LOSE + REPLACE + "you$ synod put a 1 --endpoints n3\nOK\nyou$ synod cluster isolate n3\n")
 
 
 @pytest.mark.needs("etcdctl")

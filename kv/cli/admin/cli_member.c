@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/cluster/local_join.h"
 #include "kv/server/ticket.h"
 #include "kv/why/why_loopback.h"
 #include "proto/configuration.pb-c.h"
@@ -47,6 +48,7 @@ struct order {
     const Api__ConfigurationMember *member; /* that the argument names, as it was before */
     struct ticket ticket;
     struct node_key key;
+    struct local_join local;
 };
 
 /* Reads the configuration, and finds the member that the argument names. A number is an id. */
@@ -147,7 +149,7 @@ static void print_change(struct cli *cli, const struct order *o)
 }
 
 /* False: a later change has taken the invitation back. */
-static bool join_command(struct order *o, bool tls, struct buf *out)
+static bool join_command(struct cli *cli, struct order *o, bool tls, struct buf *out)
 {
     const Api__ConfigurationMember *new = why_member(o->after, o->after->member);
     size_t count = o->after->n_members;
@@ -161,9 +163,13 @@ static bool join_command(struct order *o, bool tls, struct buf *out)
     }
     o->ticket.configuration = o->after->number;
     o->ticket.tls = tls;
-    return new != NULL && o->ticket.pins_count > 0 &&
-           ticket_command(&o->ticket, new->name, new->peer, new->client, out) == OK &&
-           (!tls || buf_printf(out, " --tls-dir " CLI_CERT_DIR) == OK);
+    if (new == NULL || o->ticket.pins_count == 0) {
+        return false;
+    }
+    o->local = local_join_of(cli, new);
+    const char *usual = tls ? " --tls-dir " CLI_CERT_DIR : "";
+    return ticket_command(&o->ticket, new->name, new->peer, new->client, out) == OK &&
+           buf_printf(out, "%s", o->local.flags != NULL ? o->local.flags : usual) == OK;
 }
 
 /* The join command holds the members' addresses, so it is outdated once one of them has moved. */
@@ -191,7 +197,7 @@ static int tell(struct cli *cli, struct order *o)
     int code = CLI_OK;
     buf_init(&command, SIZE_MAX);
     bool tls = client_speaks_tls(&cli->tls, cli->endpoints[0]);
-    if (invited && !join_command(o, tls, &command)) {
+    if (invited && !join_command(cli, o, tls, &command)) {
         code = cli_fail(
             cli, CLI_REFUSED,
             "another change has already removed the new member %u; see 'synod member list'",
@@ -204,7 +210,7 @@ static int tell(struct cli *cli, struct order *o)
         cli_print(cli, "\n");
     } else {
         print_change(cli, o);
-        if (invited && tls) {
+        if (invited && tls && o->local.steps == NULL) {
             cli_print(cli,
                       "The new node needs a certificate: 'synod cert --node NAME --hosts HOST'. "
                       "Point\n"
@@ -212,9 +218,10 @@ static int tell(struct cli *cli, struct order *o)
                       "it.\n");
         }
         if (invited) {
-            cli_print(cli, "Run this on the new machine with --data-dir DIR, or put its flags into "
-                           "SYNOD_FLAGS in\n"
-                           "/etc/default/synod. The join token works only once:\n");
+            const char *usual = "Run this on the new machine with --data-dir DIR, or put its flags "
+                                "into SYNOD_FLAGS in\n/etc/default/synod. ";
+            cli_print_bytes(cli, bytes_str(o->local.steps != NULL ? o->local.steps : usual));
+            cli_print(cli, "The join token works only once:\n");
             cli_print_bytes(cli, buf_bytes(&command));
             cli_print(cli, "\n");
         }

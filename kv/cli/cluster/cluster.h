@@ -59,6 +59,7 @@ struct cluster {
     bool tls;              /* --tls */
     const char *certs;     /* DIR/certs if it counts, else NULL */
     bool changed;          /* a node knows a later configuration than the first */
+    uint32_t elsewhere;    /* how many members have joined with their data outside DIR */
     uint64_t outsiders; /* a bit for each node that was added to the file after the bootstrap */
     bool interrupted;      /* a signal has ended the wait for a node */
     uint64_t port_wait_ms; /* how long a connection may block a port; 0: the default */

@@ -227,6 +227,7 @@ const char *cluster_read_members(struct cluster *c)
     }
     c->changed = now->number > 0;
     c->outsiders = 0;
+    c->elsewhere = 0;
     for (uint32_t i = 0; i < count; i++) {
         owners[i] = owner(c, now, names[i]);
         if (newest.id == 0 || owners[i] != 0 || i >= c->config->cluster.members_count) {
@@ -254,6 +255,7 @@ const char *cluster_read_members(struct cluster *c)
         if (i < count && !m->invited) {
             members[found++] = member_at(c, now, owners[i], names[i]);
         } else {
+            c->elsewhere += !m->invited;
             skipped =
                 text_in(c->arena, "%s\nmember %u (%s) is skipped, because its data is not in %s",
                         skipped != NULL ? skipped : "", now->members.ids[rank], m->name,

@@ -2,6 +2,8 @@
  * cluster_open.c - opens a local cluster for a command, and reads and writes its list of faults.
  */
 #include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -97,7 +99,11 @@ static int check_endpoints(const struct cluster *c, const char *reached)
 {
     struct cli *cli = c->cli;
     const char *endpoints = cli_getenv(cli, "SYNOD_ENDPOINTS");
+    char real[PATH_MAX];
     bool same = endpoints == NULL;
+    if (!same && reached != NULL && realpath(c->dir, real) != NULL) {
+        same = strcmp(real, reached) == 0; /* The file does not list later members. */
+    }
     for (uint32_t i = 0; !same && i < c->config->cluster.members_count; i++) {
         const char *port = cli_format(cli, ":%u", c->config->cluster.members[i].client.port);
         const char *at = strstr(endpoints, port);

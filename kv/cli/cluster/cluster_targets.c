@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #include "base/assert.h"
+#include "kv/datadir/node_dir.h"
 #include "kv/why/why.h"
 #include "proto/live.pb-c.h"
 
@@ -85,6 +86,38 @@ bool targets_votes(const struct targets *t, const struct why_quorum *q, uint32_t
            cluster_pid(t->cluster, t->members[index].name) != 0;
 }
 
+/* A folder with the member's name is not enough, because it may be that of a replaced member. */
+static bool has_data_here(const struct targets *t, uint32_t id)
+{
+    for (const struct config_member *m = t->members; m < t->members + t->count; m++) {
+        if (m->id == id) {
+            struct node_card card;
+            node_card_load(&card, cluster_path(t->cluster, m->name, ""));
+            return card.id == id || cluster_pid(t->cluster, m->name) != 0;
+        }
+    }
+    return false;
+}
+
+int targets_check_complete(const struct targets *t)
+{
+    const struct cluster *c = t->cluster;
+    for (uint32_t i = 0; i < t->count; i++) {
+        for (size_t k = 0; t->views[i] != NULL && k < t->views[i]->known->n_members; k++) {
+            const Api__ConfigurationMember *m = t->views[i]->known->members[k];
+            if (why_hears(m) && m->id != t->views[i]->known->node && !has_data_here(t, m->id)) {
+                return cli_fail(c->cli, CLI_REFUSED,
+                                "nothing was changed, because member %s runs outside this "
+                                "cluster's directory; stop it, move its data directory to %s, and "
+                                "run 'synod cluster start %s%s'",
+                                m->name, cluster_path(c, m->name, ""), m->name,
+                                cluster_dir_flag(c));
+            }
+        }
+    }
+    return CLI_OK;
+}
+
 /* The followers are the other running voters in order, beginning after the leader. */
 static void assign_roles(struct targets *t, const struct why_quorum *q)
 {
@@ -122,6 +155,10 @@ static int find_roles(struct targets *t)
         if (t->roles_count > 0) {
             break;
         }
+        const bool leads_elsewhere = q.leader != NULL && !has_data_here(t, q.leader->id);
+        if (leads_elsewhere && targets_check_complete(t) != CLI_OK) {
+            return CLI_REFUSED;
+        }
         if (q.witness == NULL || cli_now_ms() - began_ms >= LEADER_WAIT_MS) {
             return cli_fail(t->cluster->cli, CLI_REFUSED,
                             "the cluster has no leader, so no node has a role; choose among %s",
@@ -157,6 +194,7 @@ static int add_target(struct targets *t, const char *word, uint32_t *set)
     }
     if (strcmp(word, "all") == 0) {
         *set = t->all;
+        t->named_all = true;
         return CLI_OK;
     }
     const int64_t role = role_of(word);

@@ -18,6 +18,7 @@ struct targets {
     const struct config_member *members;
     uint32_t count;
     uint32_t all;
+    bool named_all; /* targets_parse has read the word `all`. */
     /* What targets_look has found. A node that it skipped has neither a view nor an error. */
     const struct Api__NodeView *views[CLIENT_ENDPOINTS_MAX];
     const char *errors[CLIENT_ENDPOINTS_MAX];
@@ -42,6 +43,9 @@ struct why_views targets_views(const struct targets *t);
 
 /* Returns whether the node runs, and is a voter in the view of q->witness. */
 bool targets_votes(const struct targets *t, const struct why_quorum *q, uint32_t index);
+
+/* After targets_look, fails if a member runs with its data outside the cluster's directory. */
+int targets_check_complete(const struct targets *t);
 
 /* Reads words that are comma-separated lists of nodes. Only roles need the nodes to respond. */
 int targets_parse(struct targets *t, char *const *words, uint32_t count, uint32_t *ret_set);

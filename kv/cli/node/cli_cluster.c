@@ -290,12 +290,14 @@ static int replace_config(struct cluster *c, struct bytes text, const char *orig
         cli_note("warning: %s: %s", w->place, w->text);
     }
     if (!fresh && !cluster_is_new(c) && !same_cluster(c->config, wanted)) {
+        (void) cluster_read_members(c); /* Only their number matters here. */
         code = refuse_misfit(c, args,
                              cli_format(cli,
                                         "%s has the data of another cluster, '%s' (%u nodes), "
                                         "which 'synod cluster up --dir %s' starts",
                                         c->dir, c->config->cluster.name,
-                                        c->config->cluster.members_count, shell_word(c->dir).text));
+                                        c->config->cluster.members_count + c->elsewhere,
+                                        shell_word(c->dir).text));
     } else if (cluster_running(c) > 0) {
         code = cli_fail(cli, CLI_LOCAL,
                         "a cluster is running in %s: stop it first, with 'synod cluster down --dir "

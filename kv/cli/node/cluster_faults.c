@@ -255,10 +255,12 @@ static int reach_nodes(struct edit *e, const char *outcome)
             code = cli_fail(e->cli, CLI_UNREACHABLE, "%s does not respond (%s); %s", name,
                             t->errors[i], outcome);
         } else if (t->views[i] != NULL && !t->views[i]->takes_faults) {
-            code = cli_fail(e->cli, CLI_REFUSED,
-                            "%s takes no faults: this version of 'synod cluster' must have started "
-                            "it, and all members must be on loopback; %s",
-                            name, outcome);
+            code = cli_fail(
+                e->cli, CLI_REFUSED,
+                "%s takes no faults: this version of 'synod cluster' must have started "
+                "it, and all members must be on loopback; %s; 'synod cluster restart %s%s' "
+                "takes it over",
+                name, outcome, name, cluster_dir_flag(t->cluster));
         }
     }
     if (code == CLI_OK && !runs) {
@@ -312,6 +314,12 @@ static int set_faults(struct edit *e, const struct cli_args *args)
                                                          : plan_nodes(e, args);
     }
     code = code != CLI_OK ? code : reach_nodes(e, "nothing was changed");
+    /* Only these two faults can leave alone the members that they do not name. */
+    const bool narrow =
+        e->cli->command == &cli_cluster_cut || e->cli->command == &cli_cluster_pause;
+    if (code == CLI_OK && (!narrow || e->targets.named_all)) {
+        code = targets_check_complete(&e->targets);
+    }
     code = code != CLI_OK ? code : cluster_save_faults(c, &e->list);
     if (code != CLI_OK) {
         return code;
