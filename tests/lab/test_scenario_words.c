@@ -291,7 +291,10 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         err = err == OK ? scenario_check(&s, &error) : err;
         assert_int_equal(err, ERR_INVALID);
         assert_int_equal(buf_append(&error, "", 1), OK);
-        assert_string_equal((char *) error.data, cases[i].error);
+        if (strcmp((char *) error.data, cases[i].error) != 0) {
+            fail_msg("the row \"%s\" of " __FILE__ " expects\n  %s\nbut the error is\n  %s",
+                     cases[i].text, cases[i].error, (char *) error.data);
+        }
         scenario_release(&s);
         buf_release(&error);
     }

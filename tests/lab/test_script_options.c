@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text/text.h"
+#include "lab/real/process.h"
 #include "lab/scenario/scenario_field.h"
 #include "lab/scenario/scenario_hint.h"
 #include "tests/support/test.h"
@@ -31,12 +32,28 @@ TEST(test_options_are_in_the_reference_with_default_and_setting)
         (void) snprintf(row, sizeof row, "| `%s` | `%s` | %s%s", WORDS[i], usual,
                         setting != NULL ? "`" : "", setting != NULL ? setting : "");
         if (memmem(page.data, page.size, row, strlen(row)) == NULL) {
-            print_message("missing: %s\n", row);
+            print_message("docs/reference/fault-language.md lacks the row: %s\n", row);
             missing++;
         }
     }
     assert_int_equal(missing, 0);
     buf_release(&page);
+}
+
+TEST(test_options_have_a_setting_unless_only_the_simulator_has_them)
+{
+    for (enum scenario_option i = 0; i < SCENARIO_OPTIONS; i++) {
+        bool model = i == OPTION_WIRE || i == OPTION_WATCH_FRAGMENT || i == OPTION_DISK_BUFFER ||
+                     i == OPTION_ANSWER_STEP || i == OPTION_DISK_FILL || i == OPTION_DISK_FREE ||
+                     i == OPTION_WASTE_CHECK || i == OPTION_GROUP_INPUTS ||
+                     i == OPTION_MIXED_LIMITS || i == OPTION_MEMORY_POOLS ||
+                     (i >= OPTION_GRPC && i <= OPTION_HEALTH_CHECK);
+        if (process_option_supported(i) == model) {
+            fail_msg("the option `%s` needs either a row in KEYS of lab/scenario/scenario_hint.c, "
+                     "or a place in `model` of " __FILE__,
+                     WORDS[i]);
+        }
+    }
 }
 
 TEST(test_options_are_suggested_for_their_settings_and_for_typos)

@@ -12,6 +12,12 @@
 
 enum { SEEDS = 2000, TEXT_MAX = 1 << 20 };
 
+static const char *const STEP_NAMES[] = {
+#define X(name, ...) #name,
+    SCENARIO_STEP_MAP(X)
+#undef X
+};
+
 static const struct swarm_options ANY = {0, -1, false};
 static const struct swarm_options BEYOND = {0, -1, true};
 
@@ -238,7 +244,10 @@ TEST(test_swarm_draws_every_kind_of_fault)
         scenario_release(&s);
     }
     for (uint32_t i = 0; i < STEP_KINDS; i++) {
-        assert_true(kinds[i] >= SEEDS / 50 || !is_drawn(i));
+        if (kinds[i] < SEEDS / 50 && is_drawn(i)) {
+            fail_msg("only %u seeds draw STEP_%s; it needs a row in FAULTS of "
+                     "lab/scenario/swarm_faults.c", kinds[i], STEP_NAMES[i]);
+        }
     }
     for (uint32_t i = 1; i <= SCENARIO_NODES_MAX; i++) {
         assert_true(nodes[i] >= SEEDS / 50);

@@ -1,6 +1,6 @@
 """Synod's main jobs on real processes: it starts a cluster, stores keys, and compares the engines under faults.
 
-This is the only file of this folder in `make test`, so it has to stay quick and must need no optional tool.
+This file is part of `make test`, so it has to stay quick and must need no optional tool.
 """
 
 import json

@@ -1,4 +1,3 @@
-# run-tests: long
 """Programs that were linked against a released libsynod-consensus keep working (docs/learn/library.md).
 
 The commits in tests/upgrade-from pin the interface, so the comparison holds on every architecture.
@@ -17,7 +16,8 @@ from synod_cluster import ROOT, free_ports, wait_for
 
 pytestmark = pytest.mark.needs("git", "gcc", "readelf", "/sbin/ldconfig")
 
-RELEASES = [version for version in upgrade_sources() if version not in {"1.0.0", "1.1.0"}]
+*OLDER, LAST = (version for version in upgrade_sources() if version not in {"1.0.0", "1.1.0"})
+RELEASES = [*(pytest.param(version, marks=pytest.mark.long) for version in OLDER), LAST]
 GROWING = {"FORMAT_NEWEST", "TRACE_KINDS"}  # These end lists that may get longer.
 
 
@@ -88,7 +88,8 @@ def interface(prefix):
 def test_sizes_offsets_constants_and_functions_are_as_released(old, new):
     released, now = interface(old), interface(new)
     assert {"message", "message.ctx", "ENGINE_RAFT", "consensus_step()"} <= released.keys()
-    assert {name: (was, now.get(name)) for name, was in released.items() if now.get(name) != was} == {}
+    changed = {name: (was, now.get(name)) for name, was in released.items() if now.get(name) != was}
+    assert not changed, "what the headers in mk/library.mk have released cannot change or grow; add a function instead"
 
 
 @pytest.mark.parametrize("engine", ["paxos", "multipaxos", "raft"])

@@ -64,4 +64,4 @@ def test_ci_and_the_release_run_all_of_them_and_ci_those_that_guard_data(tmp_pat
     assert ci | sources("test-release") == sources("test", "test-long")
     assert not [source for source in ci if source.startswith(("tests/clients/", "tests/pages/"))]
     names = "bad_disk damage deleted_log old_copy refused_start repair scrub trim upgrade value_files wrong_state"
-    assert {f"tests/process/test_{name}.py" for name in [*names.split(), "etcdctl", "browser"]} <= ci
+    assert {f"tests/process/test_{name}.py" for name in [*names.split(), "etcdctl", "browser", "library_abi"]} <= ci

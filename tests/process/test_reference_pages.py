@@ -19,7 +19,9 @@ def check_page(name, made):
     wanted = page.read_text().split("\n## ")[0] + made
     if os.environ.get("SYNOD_RECORD"):
         page.write_text(wanted)
-    assert page.read_text().splitlines() == wanted.splitlines(), "run SYNOD_RECORD=1 make test T=reference_pages"
+    lines = page.read_text().splitlines()
+    missing = [line for line in wanted.splitlines() if line not in lines]
+    assert lines == wanted.splitlines(), f"{name} lacks {missing}; run SYNOD_RECORD=1 make test T=reference_pages"
 
 
 def help_of(program, *words):

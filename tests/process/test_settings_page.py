@@ -52,4 +52,7 @@ def test_the_page_has_every_setting_as_it_is_defined():
     page = Path(ROOT, "docs/reference/settings.md")
     if os.environ.get("SYNOD_RECORD"):
         page.write_text(page.read_text().split("\n## ")[0] + made)
-    assert "\n## " + page.read_text().split("\n## ", 1)[1] == made, "SYNOD_RECORD=1 rewrites the tables"
+    text = page.read_text()
+    missing = [name for name, row in rows.items() if row not in text]
+    advice = f"{page} lacks the rows {missing}; run SYNOD_RECORD=1 make test T=settings_page"
+    assert "\n## " + text.split("\n## ", 1)[1] == made, advice

@@ -360,14 +360,6 @@ TEST(test_process_options_that_no_configuration_has_are_refused)
     expect_unsupported(OPTION_HEARTBEAT, 2500, "heartbeat");      /* half a millisecond */
     expect_unsupported(OPTION_LOG_MEMORY, 1, "log-memory");       /* below the range */
     expect_unsupported(OPTION_HEARTBEAT, 400000, "heartbeat_ms"); /* of 500 ms: two keys disagree */
-    for (uint32_t i = 0; i < SCENARIO_OPTIONS; i++) {
-        bool model = i == OPTION_WIRE || i == OPTION_WATCH_FRAGMENT || i == OPTION_DISK_BUFFER ||
-                     i == OPTION_ANSWER_STEP || i == OPTION_DISK_FILL || i == OPTION_DISK_FREE ||
-                     i == OPTION_WASTE_CHECK || i == OPTION_GROUP_INPUTS ||
-                     i == OPTION_MIXED_LIMITS || i == OPTION_MEMORY_POOLS ||
-                     (i >= OPTION_GRPC && i <= OPTION_HEALTH_CHECK);
-        assert_int_equal(process_option_supported((enum scenario_option) i), !model);
-    }
 }
 
 TEST(test_process_that_ends_is_told_with_its_last_words)
