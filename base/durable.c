@@ -77,10 +77,21 @@ bool durable_write(struct durable_file file, struct bytes content)
     return named && durable_sync_parent(file.path);
 }
 
+bool errno_is_missing(int number)
+{
+    return number == ENOENT || number == ENOTDIR;
+}
+
+/* File systems report a wrong checksum as EBADMSG, and a broken inode as EUCLEAN. */
+bool errno_is_medium(int number)
+{
+    return number == EIO || number == EBADMSG || number == EUCLEAN;
+}
+
 static ssize_t read_once(int fd, uint8_t *data, size_t size, uint64_t offset)
 {
     const ssize_t got = TEMP_FAILURE_RETRY(pread(fd, data, size, (off_t) offset));
-    if (got < 0 && errno == EBADMSG) { /* Some file systems report a wrong checksum this way. */
+    if (got < 0 && errno_is_medium(errno)) {
         errno = EIO;
     }
     return got;

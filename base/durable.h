@@ -34,13 +34,20 @@ MUST_USE bool durable_copy(const char *from, const char *to);
  * place of an unreadable block, because zeros or an early end could pass for a torn write. */
 MUST_USE bool durable_copy_damaged(const char *from, const char *to);
 
+/* Whether this errno says that a file does not exist. Any other leaves that open. */
+bool errno_is_missing(int number);
+
+/* Whether this errno blames the medium, and not permissions or a lack of resources. */
+bool errno_is_medium(int number);
+
 /* A disk or file system loses data in blocks of this size, or in multiples of it. */
 enum { DURABLE_BLOCK_SIZE = 4096 };
 
 /*
  * Works like pread, but stops early only at the end of the file or before a block that fails.
- * EIO means that the block at `offset` is unreadable, which callers treat as damage. It may be a
- * bad sector, or a flipped bit on a file system with checksums.
+ * EIO means that the block at `offset` is unreadable. It may be a bad sector, a flipped bit on a
+ * file system with checksums, or a volume that is away for a while. So callers that report it as
+ * damage pass the errno on.
  *
  * It retries such a read for two seconds. After that has failed, the thread does not wait again for
  * a minute, so that many bad blocks take no longer than one.

@@ -48,6 +48,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} has a hung disk"}
+      - alert: SynodDiskUnreadable
+        expr: synod_disk_unreadable > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} cannot read its state"}
       - alert: SynodDiskDamaged
         expr: synod_scrub_damaged > 0
         for: 1m

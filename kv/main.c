@@ -53,6 +53,7 @@ static void fill_standard_descriptors(void)
  * two functions stand before those of the C library, for all code in the process.
  */
 static bool is_node;
+static int disk_exit_code;
 static bool syncs = true;
 static int (*next_fsync)(int fd);
 static int (*next_fdatasync)(int fd);
@@ -75,7 +76,7 @@ static int synced_or_exit(int fd, int result)
                : number == EINVAL || number == ENOTSUP
                    ? "its file system does not support that, so give a --data-dir on another"
                    : "check the disk and the kernel log");
-    _exit(CLI_LOCAL);
+    _exit(number == EINVAL || number == ENOTSUP ? CLI_LOCAL : disk_exit_code);
 }
 
 int fsync(int fd)
@@ -100,6 +101,19 @@ static uint64_t watchdog_us(void)
     const char *us = getenv("WATCHDOG_USEC");
     const char *pid = getenv("WATCHDOG_PID");
     return us == NULL || (pid != NULL && atoll(pid) != getpid()) ? 0 : strtoull(us, NULL, 10);
+}
+
+/* Codes below CLI_LOCAL have other meanings, and those above 125 belong to the shell. Returns 0 for
+ * such a code. */
+static int read_disk_exit_code(void)
+{
+    const char *text = getenv("SYNOD_DISK_EXIT_CODE");
+    if (text == NULL || text[0] == '\0') {
+        return CLI_LOCAL;
+    }
+    char *end = NULL;
+    const long code = strtol(text, &end, 10);
+    return end[0] == '\0' && code >= CLI_LOCAL && code <= 125 ? (int) code : 0;
 }
 
 /* A process inherits JOURNAL_STREAM even if its stderr was redirected, so the device and the inode
@@ -141,11 +155,13 @@ static void exit_without_memory(void)
 
 int main(int argc, char **argv)
 {
+    disk_exit_code = read_disk_exit_code();
     const struct cli_env env = {
         .user = getenv("SYNOD_USER"),
         .password = getenv("SYNOD_PASSWORD"),
         .notify_socket = getenv("NOTIFY_SOCKET"),
         .watchdog_us = watchdog_us(),
+        .disk_exit_code = disk_exit_code,
         .init_delay = getenv("SYNOD_INIT_DELAY"),
         .variables = environ,
         .utc_offset_s = utc_offset_s(),
@@ -160,6 +176,10 @@ int main(int argc, char **argv)
     (void) signal(SIGCHLD, SIG_DFL); /* if our parent ignores it, we could not wait for a child */
     bool serves = argc > 1 && strcmp(argv[1], "serve") == 0;
     is_node = serves || cli_is_named_etcd(env.name) || (argc > 1 && strcmp(argv[1], "etcd") == 0);
+    if (is_node && disk_exit_code == 0) {
+        (void) fputs("synod: SYNOD_DISK_EXIT_CODE must be a number from 5 to 125\n", stderr);
+        return CLI_USAGE;
+    }
     if (is_node) {
         block_sighup();
     } else {

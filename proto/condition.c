@@ -9,6 +9,7 @@
 
 #define LOG_DELETED "the log of this node was deleted"
 #define BLOCKED "damage in its state blocks this node"
+#define CANNOT_READ "this node cannot read its state"
 #define DISK_HANGS "the disk of this node hangs"
 
 /* A probe or a service manager hears of the first row that has words for it, so causes come before
@@ -26,6 +27,7 @@ static const struct words {
      .manager = "waiting for the other members: bootstrap needs all of them"},
     {CONDITION_LOG_DELETED, .probe = LOG_DELETED, .manager = LOG_DELETED},
     {CONDITION_BLOCKED, .probe = BLOCKED, .manager = BLOCKED, .status = BLOCKED},
+    {CONDITION_CANNOT_READ, .probe = CANNOT_READ, .manager = CANNOT_READ, .status = CANNOT_READ},
     {CONDITION_DISK_HANGS, .probe = DISK_HANGS, .manager = DISK_HANGS,
      .status = "the disk of the "},
     {CONDITION_STATE_MISMATCH, .manager = "the state of this node differs from that of another"},

@@ -16,7 +16,8 @@ enum condition {
     CONDITION_SEEKS_CLUSTER,  /* It listens for an existing cluster before it bootstraps one. */
     CONDITION_AWAITS_MEMBERS, /* The bootstrap waits for the other initial members. */
     CONDITION_LOG_DELETED,
-    CONDITION_BLOCKED, /* Damage keeps it from applying entries or flushing its state. */
+    CONDITION_BLOCKED,     /* Damage keeps it from applying entries or flushing its state. */
+    CONDITION_CANNOT_READ, /* An error that is no damage keeps it from applying entries. */
     CONDITION_DISK_HANGS,
     CONDITION_STATE_MISMATCH,
     CONDITION_SNAPSHOT,      /* It is receiving a snapshot. */
@@ -48,6 +49,7 @@ enum condition {
 
 /* The log and `synod why` give this way out of CONDITION_BLOCKED. */
 #define CONDITION_BLOCKED_ADVICE                                                                   \
+    "after an I/O error, it goes on as soon as its files can be read; "                            \
     "it heals if another node has an intact state; otherwise save its keys with "                  \
     "\"synod get --prefix '' --consistency s -w json\", in ranges around any damaged key that "    \
     "its log names, or, if that fails, with 'synod dump state' on a copy of its directory; "       \

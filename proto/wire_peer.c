@@ -392,6 +392,7 @@ int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
     pb.claim = h.from == 0 ? &claim : NULL;
     pb.verdict = h.verdict;
     pb.client_security = h.client_security;
+    pb.damage = h.damage;
     pb.urgent_lane = h.urgent_lane;
     pb.certificate.data = (uint8_t *) (uintptr_t) h.certificate.data;
     pb.certificate.len = h.certificate.size;
@@ -490,6 +491,7 @@ int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *r
         .settled = pb->settled,
         .verdict = (uint8_t) pb->verdict,
         .client_security = (uint8_t) u64_min(pb->client_security, CLIENT_SECURITY_CERTIFICATES),
+        .damage = (uint8_t) pb->damage,
         .urgent_lane = pb->urgent_lane != 0,
         .certificate = bytes_of(pb->certificate.data, pb->certificate.len),
         .client_certificate = bytes_of(pb->client_certificate.data, pb->client_certificate.len),

@@ -98,6 +98,7 @@ struct peer_hello {
     struct peer_claim claim;
     uint8_t verdict; /* on the other end's claim; enum claim_verdict */
     uint8_t client_security; /* enum client_security */
+    uint8_t damage;          /* in an answer: bits of enum disk_damage */
     bool urgent_lane;        /* it accepts a second connection, for urgent messages */
     struct bytes certificate; /* a proof (net/tls/tls_proof.h); borrowed, or in the arena */
     struct bytes client_certificate; /* the proof of a dialler's second certificate, or empty */

@@ -26,6 +26,7 @@ struct cli_env {
     const char *password;      /* SYNOD_PASSWORD, or NULL */
     const char *notify_socket; /* NOTIFY_SOCKET, or NULL */
     uint64_t watchdog_us;      /* WATCHDOG_USEC, or 0 */
+    int disk_exit_code;        /* SYNOD_DISK_EXIT_CODE, or CLI_LOCAL */
     const char *init_delay;    /* SYNOD_INIT_DELAY, or NULL */
     char *const *variables;    /* the whole environment; ends with NULL, and may be NULL */
     int32_t utc_offset_s;      /* of the local time zone, now */

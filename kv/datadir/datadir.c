@@ -158,6 +158,9 @@ static int look_at_joining(struct datadir *d, struct error *error)
 
 int datadir_prepare(struct datadir *d, bool own_only, int *lock_fd, struct error *error)
 {
+    if (node_dir_check_names(d->path, error) != OK) {
+        return ERR_IO;
+    }
     if (node_dir_has(d->path, "lock") || node_dir_has(d->path, "joining")) {
         int err = datadir_lock(d, lock_fd, error);
         /* The last process may have ended between a rename and its sync. */
@@ -242,6 +245,7 @@ int datadir_open(struct datadir *d, struct error *error)
     warn_of_root(options.dir);
     options.state_damaged = node_dir_has(options.dir, "rebuild");
     options.set_aside = options.state_damaged ? set_aside : NULL;
+    options.log_is_whole = &d->log_is_whole;
     int err = node_data_open(&options, &d->data, error);
     if (options.state_damaged && (err == OK || err == ERR_COMPACTED)) {
         int deleted = node_dir_delete(options.dir, "rebuild", error);

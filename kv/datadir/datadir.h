@@ -52,6 +52,7 @@ struct datadir {
     /* The log has made this many writes durable. Whoever writes to it counts on. A count that is
      * set before datadir_open comes from an earlier run, and the log must still have as many. */
     uint64_t written;
+    bool log_is_whole; /* datadir_open has found a damaged state, which the log can rebuild. */
 };
 
 /* Touches no file. Both options are borrowed until datadir_release, which closes the stores. */

@@ -39,7 +39,7 @@ int deletion_watch_new(const char *dir, struct deletion_watch **ret_watch, struc
     struct deletion_watch *w = xmalloc(sizeof *w);
     *w = (struct deletion_watch) {.log.fd = -1, .marker.fd = -1};
     w->store = store_found_at(node_dir_path(dir, "log").text);
-    bool held = hold(&w->dir, AT_FDCWD, dir);
+    bool held = errno == 0 && hold(&w->dir, AT_FDCWD, dir);
     if (held && w->store != NULL) {
         held = hold(&w->log, w->dir.fd, "log") && hold(&w->marker, w->log.fd, w->store->marker);
     }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/diag.h"
+#include "base/durable.h"
 #include "base/enc.h"
 #include "base/hash/crc32c.h"
 #include "base/hash/hash.h"
@@ -32,10 +33,14 @@
     "this directory is unused, as its cluster was never bootstrapped: if the configuration is "    \
     "now correct, delete the directory and start the node with --init"
 
+/* A look that fails for another reason does not show a loss. Opening the file will report it. */
 static bool exists(const struct node_data_options *o, const char *path)
 {
     struct stat st;
-    return o->exists != NULL ? o->exists(o->ctx, path) : stat(path, &st) == 0;
+    if (o->exists != NULL) {
+        return o->exists(o->ctx, path);
+    }
+    return stat(path, &st) == 0 || !errno_is_missing(errno);
 }
 
 /* Whether it is one; leaves errno alone if not. */
@@ -64,6 +69,9 @@ int node_data_make_dirs(const char *dir, struct error *error)
             err = errno == ENOSPC ? ERR_NO_SPACE : ERR_IO;
             int number = c == '/' && errno == EEXIST ? ENOTDIR : errno; /* as for `dir` itself */
             error_add(error, err, "cannot create the directory %s: %s", dir, strerror(number));
+            if (error != NULL) {
+                error->number = number;
+            }
         }
         *p = c;
         if (c == '\0' || err != OK) {
@@ -476,6 +484,7 @@ static void note_damage(struct node_data *data, struct error *error)
 {
     free(data->damage);
     data->damage = xstrdup(error->cause);
+    data->damage_errno = error->number;
     error_clear(error);
 }
 
@@ -658,6 +667,12 @@ static int judge_state(const struct node_data_options *o, struct node_data *data
     }
     if (data->damage == NULL) {
         return OK;
+    }
+    if (o->log_is_whole != NULL) {
+        *o->log_is_whole = log->trimmed.index == 0;
+    }
+    if (hopeless || o->set_aside == NULL) {
+        store_advise(error, data->damage_errno, NULL);
     }
     if (hopeless) {
         return FAIL_ADVISE(error, ERR_COMPACTED, CAUSE("%s", data->damage),

@@ -62,6 +62,7 @@ struct node_data_options {
      * atomic, state_damaged must be set until it has finished. */
     int (*set_aside)(void *ctx, const char *path, struct error *error);
     bool state_damaged; /* whatever it looks like now */
+    bool *log_is_whole; /* Unless it is NULL, it learns if the log can rebuild a damaged state. */
 
     /* Only judge the directory: no file changes, and the start is not counted. Without `create` and
      * `set_aside`; `members` may be NULL. */
@@ -108,6 +109,7 @@ struct node_data {
     bool created;  /* the directory was made now */
     uint64_t rows; /* of the state store, read at start */
     char *damage;  /* why the state was made anew at this start; NULL: it was not */
+    int damage_errno; /* That verdict rests on this errno, unless it is 0. */
     /* During node_data_open, a store on hold is open read-only until the directory has passed. */
     bool log_on_hold;
     bool state_on_hold;

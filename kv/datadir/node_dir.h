@@ -44,13 +44,14 @@ struct node_card {
     uint8_t bytes[CARD_SIZE_MAX]; /* of the file; the texts of a decoded card point here */
     size_t size;
     uint32_t newer; /* not 0: a sound file has this later version, and all else is zero */
+    int read_errno; /* Unless it is 0, the file exists, but could not be read. */
 };
 
 /* Fills `bytes` from these members and the other fields of the card, and decodes them again. The
  * texts of the members must not be in the card. */
 void node_card_set(struct node_card *card, const struct configuration *members);
 
-/* Reads DIR/members. If that is missing or of no use, all is zero but `newer`. */
+/* Reads DIR/members. If that is missing or of no use, all is zero but the last two fields. */
 void node_card_load(struct node_card *card, const char *dir);
 
 /* Whether the card names another key than DIR/key. Then one of the two is another node's. */
@@ -59,9 +60,16 @@ bool node_card_is_foreign(const struct node_card *card, const char *dir);
 /* DIR/NAME. One that is cut is too long for the system, too. */
 struct node_path node_dir_path(const char *dir, const char *name);
 
+/* Whether DIR/NAME is certainly there, or certainly missing. If the look fails, both are false. */
 bool node_dir_has(const char *dir, const char *name);
+bool node_dir_lacks(const char *dir, const char *name);
 
-/* How many names in the directory begin with the prefix. Hidden ones do not count. */
+/* Checks that it can be told whether the files exist whose mere presence decides what a start does.
+ * A directory that does not exist passes. */
+MUST_USE int node_dir_check_names(const char *dir, struct error *error);
+
+/* How many names in the directory begin with the prefix. Hidden ones do not count. Afterwards,
+ * errno is 0 unless the listing has failed. */
 uint32_t node_dir_count(const char *dir, const char *prefix);
 
 /* Bytes that this user may still write on its file system; 2^50 at most, and if that is unknown. */
@@ -70,7 +78,8 @@ uint64_t node_dir_free(const char *dir);
 /* Makes the names in the directory durable. */
 MUST_USE int node_dir_sync(const char *dir, struct error *error);
 
-/* Reads the beginning of a file. Returns the number of bytes; 0 also if it cannot be read. */
+/* Reads the beginning of a file. Returns the number of bytes; 0 also if it cannot be read, and
+ * then errno says why. */
 size_t node_dir_read(const char *dir, const char *name, uint8_t *ret_bytes, size_t size_max);
 
 /* Replaces a file, durably and as one atom. */

@@ -40,7 +40,7 @@ static int read_failed(const struct node_data *data, int err, struct error *erro
 {
     error_add(error, err, "state database %s: read failed: %s: %s", data->state_path, err_text(err),
               store_last_error(data->state));
-    store_advise(error, store_last_errno(data->state), REMEDY);
+    store_advise(error, store_last_errno(data->state), store_remedy(err));
     return err == ERR_CORRUPT ? ERR_STATE_DAMAGED : err;
 }
 
@@ -135,16 +135,19 @@ static int view_read(struct node_data *data, struct snapshot_job *job, struct er
     buf_init(&chunk, SIZE_MAX / 2);
     bool read = job->kind == SNAPSHOT_READ;
     ERR_IGNORE(buf_reserve(&chunk, read ? job->bytes_max : 0)); /* it has no limit */
-    int err = view_walk(view_of(data, job->peer, job->view), job, read ? &chunk : NULL);
+    struct node_view *view = view_of(data, job->peer, job->view);
+    int err = view_walk(view, job, read ? &chunk : NULL);
     if (err == OK && read && chunk.size == 0) {
         err = ERR_CORRUPT; /* every flush leaves a row */
     }
     job->chunk = err == OK && read ? value_new_chunk(buf_bytes(&chunk)) : NULL;
     buf_release(&chunk);
     err = err == OK ? OK : read_failed(data, err, error);
-    /* Whatever the cause, a client's backup or hash fails alone. */
-    const bool fails_alone = err == ERR_STATE_DAMAGED || (err == ERR_IO && job->view != 0);
-    return fails_alone ? ERR_UNREADABLE : err;
+    if (err != OK && store_iter_error(view->rows) == OK) {
+        store_advise(error, 0, REMEDY); /* The rows are wrong, and the store's errno is older. */
+    }
+    /* Whatever the cause, a peer's snapshot or a client's backup or hash fails alone. */
+    return err == ERR_STATE_DAMAGED || err == ERR_IO ? ERR_UNREADABLE : err;
 }
 
 /* The receiver. */

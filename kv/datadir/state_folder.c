@@ -22,10 +22,10 @@ const char *state_folder_staging(const struct logstore *log)
 
 const char *state_folder_find(const char *dir, const struct logstore *log)
 {
-    if (!node_dir_has(dir, state_folder_staging(log))) {
+    if (node_dir_lacks(dir, state_folder_staging(log))) {
         return state_folder_current(log);
     }
-    if (!node_dir_has(dir, state_folder_current(log))) {
+    if (node_dir_lacks(dir, state_folder_current(log))) {
         return state_folder_staging(log);
     }
     return log != NULL ? state_folder_current(log) : NULL;

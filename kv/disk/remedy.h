@@ -35,6 +35,11 @@
     REMEDY_COPY "; without one, " REMEDY_REPAIR "; if it refuses, restore a backup with "          \
                 "'synod snapshot restore'"
 
+/* For a file that could not be read. The advice for damage follows it. */
+#define REMEDY_UNREADABLE                                                                          \
+    "the error may pass, so check the disk and start the node again, and take other steps only "   \
+    "if it stays"
+
 /* For a node that has run out of file descriptors, which is no damage. */
 #define REMEDY_OPEN_FILES "raise the open file limit (ulimit -n, or LimitNOFILE under systemd)"
 

@@ -5,10 +5,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/enc.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
 
@@ -23,11 +23,6 @@ int store_check_files(struct store *s, struct error *error)
 void store_flush(struct store *s)
 {
     ERR_IGNORE(store_guard(s, STORE_GUARD_FLUSH, NULL)); /* The next open judges the files. */
-}
-
-bool store_blames_write_ahead_file(const struct error *error)
-{
-    return strstr(error->cause, ".log ") != NULL;
 }
 
 int store_guard(struct store *s, enum store_guard_level level, struct error *error)
@@ -55,7 +50,7 @@ bool store_file_lost(const struct store_dir *dir, const char *name)
     /* A writer goes on at its old offset, so an emptied file is soon as large as ever. But it then
      * begins with a hole. */
     const bool sparse = st.st_blocks * STAT_BLOCK_SIZE < st.st_size;
-    return st.st_size == 0 || (sparse && store_file_blank(dir, name));
+    return st.st_size == 0 || ((sparse || st.st_size == 1) && store_file_blank(dir, name));
 }
 
 bool store_file_blank(const struct store_dir *dir, const char *name)
@@ -64,10 +59,10 @@ bool store_file_blank(const struct store_dir *dir, const char *name)
     if (fd < 0) {
         return false;
     }
-    uint64_t head = 0;
-    const ssize_t size = read(fd, &head, sizeof head);
+    uint8_t head[8] = {0};
+    const ssize_t size = read(fd, head, sizeof head);
     close(fd);
-    return size >= 0 && head == 0;
+    return size >= 0 && (enc_get_u64(head) == 0 || enc_get_u64(head) == '\n');
 }
 
 int store_fail_lost(const struct store_dir *dir, const char *name, struct error *error)

@@ -20,9 +20,10 @@ MUST_USE int store_check_files(struct store *s, struct error *error);
 /* Moves the write buffer into a table if that is safe, so that no row needs a write-ahead file. */
 void store_flush(struct store *s);
 
-/* Whether this error of a scrub is about a write-ahead file. The store may be moving that file's
- * rows into a table just now, and store_check_files sees only the file that follows it. */
-bool store_blames_write_ahead_file(const struct error *error);
+/* A scrub that returns ERR_CORRUPT for a write-ahead file has this code in its struct error. The
+ * store may be busy moving that file's rows into a table, and store_check_files sees only the file
+ * that follows it. */
+#define STORE_WRITE_AHEAD_DAMAGED ERR_BUSY
 
 /* ---- For store implementations ---- */
 
@@ -33,7 +34,8 @@ MUST_USE int store_guard(struct store *s, enum store_guard_level level, struct e
  * directory is out of reach, because that may come back. */
 bool store_file_lost(const struct store_dir *dir, const char *name);
 
-/* Whether the file exists, and is empty or begins with zeros. */
+/* Whether the file exists, and is empty or begins with zeros. The newline that `echo > FILE`
+ * leaves does not count as content. */
 bool store_file_blank(const struct store_dir *dir, const char *name);
 
 /* Names the file in `error`, and returns ERR_CORRUPT. */

@@ -14,6 +14,13 @@
 
 enum {
     STORE_ERROR_MAX = 1024, /* bytes of the text that store_last_error gives, terminator included */
+    STORE_NOTES_MAX = 4,
+};
+
+/* The first failure with a certain errno. Other threads may hold its text, which never changes. */
+struct store_note {
+    int number;
+    char text[STORE_ERROR_MAX];
 };
 
 /* First member of every store. */
@@ -24,9 +31,9 @@ struct store {
     bool leftovers; /* See store_had_leftovers. */
 
     pthread_mutex_t error_lock; /* readers and the writer may fail at the same time */
-    bool error_set;             /* under error_lock; the text never changes after */
-    char error[STORE_ERROR_MAX];
-    int error_number;
+    struct store_note notes[STORE_NOTES_MAX]; /* These three fields are under error_lock. */
+    uint32_t notes_count;
+    int error_number; /* The latest failure had this errno. */
 };
 
 /* First member of every iterator. After each move the implementation fills in where it is. */
@@ -57,12 +64,12 @@ struct store_series_path store_series_path(const char *path);
 void store_base_init(struct store *s, const struct store_ops *ops);
 void store_base_release(struct store *s);
 
-/* Keeps `text` for store_last_error if it is the first. Any thread. */
+/* Keeps `text` for store_last_error if it is the first without an errno. Any thread. */
 void store_base_note(struct store *s, const char *text);
 /* Works like store_base_note, and also keeps `number` for store_last_errno. */
 void store_base_note_errno(struct store *s, int number, const char *text);
 
-/* Drops that text, after an error that the store does not return. */
+/* Drops those texts, after an error that the store does not return. */
 void store_base_forget(struct store *s);
 
 /* The end of store_get for a row that is there. */
@@ -70,6 +77,10 @@ MUST_USE int store_value_give(struct bytes value, struct buf *ret_value);
 
 /* ERR_NO_SPACE or ERR_IO, for the errno of a failed call. */
 int store_err_of_errno(int number);
+
+/* Returns the code for a file that could not be found or read: ERR_CORRUPT if it is missing or the
+ * medium is to blame, and otherwise ERR_IO. */
+int store_err_of_read(int number);
 
 /* Whether `rc` is damage that the reader steps over. Then that has got the line, which is empty
  * now. */

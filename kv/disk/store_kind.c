@@ -3,11 +3,13 @@
  */
 #include "kv/disk/store_kind.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/durable.h"
 #include "base/mem.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_internal.h"
@@ -34,23 +36,33 @@ const struct store_ops *store_by_name(const char *name)
     return NULL;
 }
 
-const struct store_ops *store_found_at(const char *path)
+/* Sets `ops` to the store whose marker is at `path`, if there is one. Returns 0, or the errno of a
+ * look that leaves the answer open. */
+static int find_marker(const char *path, const struct store_ops **ops)
 {
+    int number = 0;
     for (uint32_t i = 0; i < ARRAY_SIZE(store_table); i++) {
         const char *marker = store_table[i]->marker;
         char name[PATH_MAX];
-        if (marker != NULL && snprintf(name, sizeof name, "%s/%s", path, marker) < PATH_MAX &&
-            access(name, F_OK) == 0) {
-            return store_table[i];
+        if (marker == NULL || snprintf(name, sizeof name, "%s/%s", path, marker) >= PATH_MAX) {
+            continue;
+        }
+        if (access(name, F_OK) == 0) {
+            *ops = store_table[i];
+            return 0;
+        }
+        if (!errno_is_missing(errno)) {
+            number = errno;
         }
     }
-    return NULL;
+    return number;
 }
 
-static const struct store_ops *kind_on_disk(const struct store_ops *ops, const char *path)
+const struct store_ops *store_found_at(const char *path)
 {
-    const struct store_ops *found = ops->marker == NULL ? NULL : store_found_at(path);
-    return found != NULL ? found : ops;
+    const struct store_ops *found = NULL;
+    errno = find_marker(path, &found);
+    return found;
 }
 
 static bool is_file_of(const void *ops, const char *name)
@@ -90,7 +102,9 @@ bool store_has_other_files(const char *path)
 
 const char *store_kind_at(const char *path, const char *wanted)
 {
-    return kind_on_disk(store_by_name(wanted), path)->name;
+    const struct store_ops *ops = store_by_name(wanted);
+    const struct store_ops *found = ops->marker == NULL ? NULL : store_found_at(path);
+    return found != NULL ? found->name : ops->name;
 }
 
 int store_open(const struct store_ops *ops, const char *path, const struct store_options *options,
@@ -104,5 +118,9 @@ int store_open(const struct store_ops *ops, const char *path, const struct store
         int rc = store_series_open(path, options, options->head_size ? &s : ret_store, error);
         return s == NULL ? rc : store_values_open_take(s, path, options, ret_store, error);
     }
-    return kind_on_disk(ops, path)->open(path, options, ret_store, error);
+    const int number = ops->marker == NULL ? 0 : find_marker(path, &ops);
+    if (number != 0 && !options->create) {
+        return store_marker_failed(path, ops->marker, number, error);
+    }
+    return ops->open(path, options, ret_store, error);
 }

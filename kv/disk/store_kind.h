@@ -6,7 +6,8 @@
 
 #include "kv/disk/store.h"
 
-/* Returns the store whose marker is in this directory, or NULL. */
+/* Returns the store whose marker is in this directory, or NULL. Afterwards, errno is 0 unless a
+ * failed look has left the answer open. */
 const struct store_ops *store_found_at(const char *path);
 
 /* Returns the name of the store that store_open uses at `path` when it is asked for `wanted`, which

@@ -5,7 +5,9 @@
 
 #include <stddef.h>
 
+#include "base/assert.h"
 #include "base/err.h"
+#include "base/mem.h"
 
 #define TOLD_TO_ASK "node.heal is ask"
 #define KEY_LOST "its key is lost"
@@ -53,7 +55,8 @@ const char *heal_obstacle(const struct heal_facts *facts)
         return TOLD_TO_ASK;
     }
     if (facts->member_file_lost) {
-        return "its 'members' file is missing";
+        return facts->member_file_unreadable ? "its 'members' file cannot be read"
+                                             : "its 'members' file is missing";
     }
     if (facts->key_lost) {
         return KEY_LOST;
@@ -75,4 +78,36 @@ uint32_t heal_voters(const struct configuration *members, uint32_t id)
     struct membership voters;
     configuration_voters(members, &voters);
     return configuration_votes(members, id) ? voters.count : 0;
+}
+
+void heal_doubt_read_failed(struct heal_doubt *d, uint64_t now_us)
+{
+    ASSERT(now_us != 0);
+    if (d->since_us == 0) {
+        d->since_us = now_us;
+    }
+    d->failed_us = now_us;
+}
+
+void heal_doubt_peers(struct heal_doubt *d, bool sound, uint64_t now_us)
+{
+    if (!sound) {
+        d->peers_us = 0;
+    } else if (d->peers_us == 0) {
+        d->peers_us = now_us;
+    }
+}
+
+bool heal_doubt_is_damage(const struct heal_doubt *d)
+{
+    const bool lasts = d->failed_us >= d->since_us + HEAL_DOUBT_US;
+    return lasts && d->peers_us != 0 && d->failed_us > d->peers_us;
+}
+
+uint64_t heal_doubt_pause_us(const struct heal_doubt *d, uint64_t now_us)
+{
+    enum { PAUSE_MIN_US = 1000 * 1000 };
+    ASSERT(d->since_us != 0);
+    ASSERT(d->since_us <= now_us);
+    return u64_min(u64_max((now_us - d->since_us) / 2, PAUSE_MIN_US), HEAL_PAUSE_MAX_US);
 }

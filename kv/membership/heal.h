@@ -24,6 +24,7 @@ struct heal_facts {
     /* The remaining facts do not matter if the cause is ERR_STATE_DAMAGED. */
     uint32_t voters; /* the result of heal_voters */
     bool member_file_lost;
+    bool member_file_unreadable; /* It counts as lost only because of an errno. */
     bool key_lost;
     bool in_memory;     /* the log or the state is not kept on a disk */
     bool log_unmounted; /* DIR/log is an empty directory or a dangling link */
@@ -53,5 +54,31 @@ const char *heal_obstacle(const struct heal_facts *facts);
 
 /* Returns the number of voters if the member `id` is one of them, and otherwise 0. */
 uint32_t heal_voters(const struct configuration *members, uint32_t id);
+
+/*
+ * Wrong bytes are damage, but an errno alone is never a final verdict. An error of the medium may
+ * pass, and may have hit all nodes alike. So the node reads again, and gives up its data only if
+ * a read still fails after HEAL_DOUBT_US, and after it has seen the peers that healing needs.
+ * Other errors, such as a lack of permissions or of descriptors, never lead to healing.
+ */
+enum { HEAL_DOUBT_US = 10 * 1000 * 1000, HEAL_PAUSE_MAX_US = 30 * 1000 * 1000 };
+
+/* All fields are zero while the files are readable. */
+struct heal_doubt {
+    uint64_t since_us;  /* The first read failed at this time. */
+    uint64_t failed_us; /* The latest read failed at this time. */
+    uint64_t peers_us;  /* The peers have been there and sound since this time, unless it is 0. */
+};
+
+void heal_doubt_read_failed(struct heal_doubt *d, uint64_t now_us);
+
+/* Notes whether the peers that healing needs are there and sound. */
+void heal_doubt_peers(struct heal_doubt *d, bool sound, uint64_t now_us);
+
+/* Whether the unreadable files now count as damaged. */
+bool heal_doubt_is_damage(const struct heal_doubt *d);
+
+/* Returns the pause before the next read, which grows with the length of the trouble. */
+uint64_t heal_doubt_pause_us(const struct heal_doubt *d, uint64_t now_us);
 
 #endif

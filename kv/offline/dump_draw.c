@@ -148,7 +148,7 @@ static int draw_versions(struct drawing *p)
 
 static int table_result(struct drawing *p, int err)
 {
-    return err == OK ? OK : leveldb_table_failed(p->path, p->file.damage, err, p->d->error);
+    return err == OK ? OK : leveldb_table_failed(p->path, &p->file, err, p->d->error);
 }
 
 /* Reads all but the data blocks, as Table::Open does. */

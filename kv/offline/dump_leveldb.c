@@ -194,7 +194,7 @@ struct table {
 static int table_go_on(struct table *t, int err)
 {
     struct error *error = t->db->d->error;
-    return err == OK ? OK : go_on(t->db, leveldb_table_failed(t->name, t->file.damage, err, error));
+    return err == OK ? OK : go_on(t->db, leveldb_table_failed(t->name, &t->file, err, error));
 }
 
 static void show_handle(struct json *j, struct leveldb_handle handle)

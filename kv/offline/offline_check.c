@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/durable.h"
 #include "base/mem.h"
 #include "base/text/shell.h"
 #include "base/text/text.h"
@@ -63,6 +64,9 @@ static void explain(struct datadir *d, int cause, bool starts, struct error *err
         error_drop_advice(error); /* A store's advice is meant for a log. */
     }
     error_set_default_advice(error, NULL);
+    if (errno_is_medium(error->number)) {
+        error_advise(error, REMEDY_UNREADABLE);
+    }
     SAY("%s is damaged.\n%s\n", dir, error_line(error).text);
     if (starts && d->found.members.members.count == 1) {
         SAY("The node may still start, and no other node has its data. So start it, and save the "

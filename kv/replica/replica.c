@@ -589,6 +589,7 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
     if (f->reader != NULL) {
         return fail_on(r, watch_feeder_fetched(&r->watches, f, rows, count));
     }
+    r->disk.status.blocked = r->disk.flush_failed; /* The fetch may have failed before. */
     bool for_read = r->fetcher.wanted_by == WANTED_READ;
     int err = row_fetcher_provide(&r->fetcher, f, rows);
     if (err == OK && for_read) {
@@ -623,6 +624,7 @@ bool replica_fetch_failed(struct replica *r, uint64_t fetch_id)
 
 void replica_flush_failed(struct replica *r)
 {
+    r->disk.flush_failed = true;
     r->disk.status.blocked = true;
 }
 

@@ -528,7 +528,7 @@ struct disk_status {
     const char *hangs;      /* which disk does: "log" or "state"; NULL: none */
     bool refusing;          /* Calls get the error of disk_monitor_refusal. */
     bool log_deleted;       /* See replica_log_deleted. */
-    bool blocked;           /* Damage has stopped applying or flushing until a restart. */
+    bool blocked;           /* A failed job on the state holds up applying or flushing. */
     bool damaged;           /* The driver has reported damage. */
     bool sound_peer;        /* A peer serves clients, and knows of no damage in its state. */
     bool may_mend; /* the cluster can do without what is damaged here: the pump ends this life */

@@ -35,8 +35,8 @@ static bool serves(const struct replica *r, const struct replica_status *status)
 /* Jobs on deleted or damaged files never end either, but the disk is not to blame for that. */
 static uint32_t of_disk(const struct disk_status *disk)
 {
-    const uint32_t set =
-        when(disk->log_deleted, CONDITION_LOG_DELETED) | when(disk->blocked, CONDITION_BLOCKED);
+    uint32_t set = when(disk->log_deleted, CONDITION_LOG_DELETED);
+    set |= when(disk->blocked, disk->damaged ? CONDITION_BLOCKED : CONDITION_CANNOT_READ);
     return set != 0 ? set : when(disk->hangs != NULL, CONDITION_DISK_HANGS);
 }
 

@@ -14,7 +14,8 @@
 struct replica;
 
 /* Takes the place of replica_rows_fetched. Only the calls and watchers that need the rows fail.
- * Returns true if applying needs them, which blocks the node. */
+ * Returns true if applying needs them, which blocks the node. The driver may then repeat the
+ * fetch, and replica_rows_fetched lets the node go on. */
 bool replica_fetch_failed(struct replica *r, uint64_t fetch_id);
 /* The driver keeps the flush, and calls replica_state_flushed only when the run ends. */
 void replica_flush_failed(struct replica *r);

@@ -603,7 +603,8 @@ static int bind_listener(struct client_listener *l, struct error *error)
                            ADVICE("stop it or choose another %s",
                                   l->address->is_path ? "path" : "port"));
     }
-    return FAIL(error, ERR_IO, "%s address %s: %s", whose, name.text,
+    const bool may_pass = rc == UV_EMFILE || rc == UV_ENFILE || rc == UV_ENOSPC;
+    return FAIL(error, may_pass ? ERR_IO : ERR_INVALID, "%s address %s: %s", whose, name.text,
                 rc == UV_EEXIST ? "this file is not a socket" : uv_strerror(rc));
 }
 

@@ -54,7 +54,7 @@ struct client_port {
 /* Returns the address as the log shows it: HOST:PORT, or a URL if that is not enough. */
 struct address_text client_address_text(const struct client_address *address);
 
-/* Begins to listen. Errors: ERR_ADDRESS_IN_USE, ERR_IO; the port must be closed even then. */
+/* Begins to listen. Errors: ERR_ADDRESS_IN_USE, ERR_INVALID, ERR_IO; close the port even then. */
 MUST_USE int client_port_start(struct client_port *port, struct server_context *context,
                                struct api *api, struct server_tls *tls, struct error *error);
 

@@ -6,6 +6,7 @@
  */
 #include "kv/server/disk_workers.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -57,6 +58,7 @@ struct disk_job {
     struct job job;
     enum job_kind kind;
     int err;
+    int number;                 /* FLUSH, LOAD and FETCH: the errno behind `err`, or 0 */
     uint64_t sync_us;           /* FLUSH, and the first WRITE of a group; else 0 */
     struct log_write *write;    /* WRITE */
     struct log_pos trim;        /* TRIM */
@@ -66,6 +68,7 @@ struct disk_job {
     struct entry_list entries;  /* LOAD */
     uint64_t wait_until_us;     /* LOAD: it waits for a crowded log until then. */
     struct replica_fetch fetch; /* FETCH */
+    uint32_t asked;             /* FETCH: fetch.count before the read has lowered it */
     struct blob **rows;
     struct damaged_key *damaged;   /* FETCH */
     struct pool_ticket ticket;     /* FETCH */
@@ -210,6 +213,8 @@ static void state_run(void *state, struct list *jobs)
         if (job->err == OK) {
             const struct heads_source source = {data->state, data->state_path};
             record_heads_flushed(&data->heads, source, batch, job->defragmented);
+        } else {
+            job->number = store_last_errno(data->state);
         }
     }
     store_batch_free(batch);
@@ -220,7 +225,7 @@ static void state_done(void *ctx, struct job *base)
     struct disk_workers *w = ctx;
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->err == ERR_STATE_DAMAGED) {
-        scrubber_job_failed(w->scrubber, "write");
+        scrubber_job_failed(w->scrubber, "write", job->number);
         replica_flush_failed(w->context->replica);
         w->failed_flush = job->flush;
         free(job);
@@ -232,8 +237,7 @@ static void state_done(void *ctx, struct job *base)
                         w->context->dir->path, err_text(job->err),
                         store_last_error(w->context->dir->data.state));
         error_advise(error, "nothing is lost: the log has it");
-        store_advise(error, store_last_errno(w->context->dir->data.state),
-                     remedy_after_write(job->err));
+        store_advise(error, job->number, remedy_after_write(job->err));
     }
     metric_observe(&w->state_syncs, &disk_sync_bounds, job->sync_us);
     replica_state_flushed(w->context->replica, job->flush, job->err);
@@ -259,6 +263,10 @@ static void read_run(void *state, struct list *jobs)
         } else {
             job->err = of_state(node_fetch_rows(data->state, &job->fetch, job->rows));
         }
+        if (job->err != OK) {
+            job->number = job->kind == JOB_LOAD ? logstore_last_errno(data->log)
+                                                : store_last_errno(data->state);
+        }
         if (job->err == ERR_STATE_DAMAGED) {
             job->damaged = damaged_key_new(data->state, job->fetch.revisions[job->fetch.count - 1]);
         }
@@ -279,20 +287,20 @@ static void stop_for_read(struct disk_workers *w, const struct disk_job *job)
                              log ? "log" : "state", dir->path, err_text(job->err),
                              log ? logstore_last_error(dir->data.log)
                                  : store_last_error(dir->data.state)),
-                 log ? logstore_last_errno(dir->data.log) : store_last_errno(dir->data.state),
-                 REMEDY);
+                 job->number, store_remedy(job->err));
 }
 
-/* A store keeps only the words of its first failure, so one line is enough. */
+/* Every call may fail in the same way, so each new errno gets one line. */
 static void warn_of_read(struct disk_workers *w, const char *cause, int number)
 {
-    if (!w->read_warned) {
+    if (!w->read_warned || number != w->read_errno) {
         struct error error = {0};
         error_add(&error, ERR_IO, "calls fail, because this node cannot read its files: %s", cause);
         store_advise(&error, number, "check the disk and the kernel log");
         DIAG_WARN("%s", error_line(&error).text);
     }
     w->read_warned = true;
+    w->read_errno = number;
 }
 
 /* Reports a load whose failure does not end the run. */
@@ -300,18 +308,31 @@ static void load_failed(struct disk_workers *w, const struct disk_job *job)
 {
     struct logstore *log = w->context->dir->data.log;
     if (job->err != ERR_CORRUPT) {
-        warn_of_read(w, logstore_last_error(log), logstore_last_errno(log));
+        warn_of_read(w, logstore_last_error(log), job->number);
     } else if (!job->log_gone) {
-        scrubber_load_failed(w->scrubber, logstore_last_error(log));
+        scrubber_load_failed(w->scrubber, logstore_last_error(log), job->number);
+    }
+}
+
+/* Applying waits for the rows of this failed fetch. After an errno, they may yet be read. */
+static void fetch_blocks(struct disk_workers *w, const struct disk_job *job)
+{
+    const int number = job->number;
+    const bool lacks_resources = number == EMFILE || number == ENFILE || number == ENOMEM;
+    const bool lacks_rights = number == EACCES || number == EPERM;
+    if (job->err != ERR_STATE_DAMAGED && !lacks_resources && !lacks_rights && number != EIO) {
+        stop_for_read(w, job); /* As with ESTALE, only a start may get files that work. */
+    } else if (number != 0) {
+        w->failed_fetch = job->fetch;
+        w->failed_fetch.count = job->asked;
     }
 }
 
 static void fetch_done(struct disk_workers *w, struct disk_job *job)
 {
     if (job->err != OK && w->context->error.code == OK) {
-        const bool blocked = replica_fetch_failed(w->context->replica, job->fetch.id);
-        if (blocked && job->err != ERR_STATE_DAMAGED) {
-            stop_for_read(w, job); /* The files are sound, so a start can go on. */
+        if (replica_fetch_failed(w->context->replica, job->fetch.id)) {
+            fetch_blocks(w, job);
         }
     } else if (job->err == OK && w->context->error.code == OK) {
         int err =
@@ -337,6 +358,7 @@ static void part_done(struct disk_workers *w, const struct disk_job *part)
     ASSERT(whole->parts_left > 0);
     if (whole->err == OK) {
         whole->err = part->err;
+        whole->number = part->number;
     }
     if (--whole->parts_left == 0) {
         fetch_done(w, whole);
@@ -349,11 +371,10 @@ static void read_done(void *ctx, struct job *base)
     struct disk_workers *w = ctx;
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->err == ERR_STATE_DAMAGED) {
-        scrubber_job_failed(w->scrubber, "read");
+        scrubber_job_failed(w->scrubber, "read", job->number);
         damaged_keys_log_take(&w->damaged_keys, job->damaged, replica_state(w->context->replica));
     } else if (err_is_fatal(job->err) && job->kind == JOB_FETCH) {
-        struct store *state = w->context->dir->data.state;
-        warn_of_read(w, store_last_error(state), store_last_errno(state));
+        warn_of_read(w, store_last_error(w->context->dir->data.state), job->number);
     }
     if (job->kind == JOB_FETCH) {
         worker_pool_done(&w->reads, job->ticket, job->fetch.count, job->read_us);
@@ -367,7 +388,8 @@ static void read_done(void *ctx, struct job *base)
             missing_log_begin(&w->missing_log, server_now_us());
             scrubber_log_deleted(w->scrubber);
         }
-        int err = replica_log_loaded(w->context->replica, job->load.id, job->err, &job->entries);
+        const int result = job->err == ERR_CORRUPT && job->number != 0 ? ERR_IO : job->err;
+        int err = replica_log_loaded(w->context->replica, job->load.id, result, &job->entries);
         if (err_is_fatal(job->err) && err == OK) {
             load_failed(w, job);
         } else if (err_is_fatal(job->err)) {
@@ -490,14 +512,18 @@ static void snapshot_done(void *ctx, struct job *base)
     } else if (err_is_fatal(job->snapshot->err)) {
         struct error *error = server_fail(w->context, job->snapshot->err, "%s", job->error->cause);
         error_advise(error, "%s", job->error->advice);
-        error_set_default_advice(error, job->error->default_advice);
+        store_advise(error, job->error->number, job->error->default_advice);
         snapshot_job_free(job->snapshot);
     } else {
         const bool unreadable = job->snapshot->err == ERR_UNREADABLE;
         if (unreadable && job->error->code == ERR_CORRUPT) {
-            scrubber_job_failed(w->scrubber, "read");
+            scrubber_job_failed(w->scrubber, "read", job->error->number);
         } else if (unreadable) {
             warn_of_read(w, job->error->cause, job->error->number);
+            if (job->snapshot->peer != 0) {
+                /* After a clean pass, the node offers its snapshot again. */
+                scrubber_hurry(w->scrubber, HEAL_DOUBT_US);
+            }
         } else if (job->snapshot->kind == SNAPSHOT_SWITCH) {
             scrubber_state_replaced(w->scrubber);
         } else if (job->snapshot->kind == SNAPSHOT_DEFRAGMENT) {
@@ -600,6 +626,34 @@ static void submit(struct disk_workers *w, struct worker *worker, struct disk_jo
     }
 }
 
+/* A list waits for each of its pages, so idle threads share one. Rows that may be left out have to
+ * be read in order. */
+static void submit_fetch(struct disk_workers *w, const struct replica_fetch *fetch)
+{
+    struct disk_job *job = job_new(JOB_FETCH);
+    job->fetch = *fetch;
+    job->asked = fetch->count;
+    job->rows = xcalloc(fetch->count, sizeof *job->rows);
+    const uint32_t parts = fetch->optional > 0 ? 1 : worker_pool_split(&w->reads, fetch->count);
+    if (parts == 1) {
+        submit(w, worker_pool_choose(&w->reads, fetch->count, &job->ticket), job);
+        return;
+    }
+    job->parts_left = parts;
+    uint32_t first = 0;
+    for (uint32_t i = 0; i < parts; i++) {
+        const uint32_t count = (fetch->count - first) / (parts - i);
+        struct disk_job *part = job_new(JOB_FETCH);
+        part->whole = job;
+        part->fetch = *fetch;
+        part->fetch.revisions += first;
+        part->fetch.count = count;
+        part->rows = job->rows + first;
+        submit(w, worker_pool_choose_part(&w->reads, i, count, &part->ticket), part);
+        first += count;
+    }
+}
+
 void disk_workers_save_card(struct disk_workers *w)
 {
     struct datadir *dir = w->context->dir;
@@ -633,6 +687,13 @@ static void measure_reads(struct disk_workers *w, uint64_t now_us)
     replica_reads_measured(w->context->replica, progress);
 }
 
+/* A store takes no write after one has failed, even if only a passing read error was to blame. */
+static bool must_reopen(const struct disk_workers *w)
+{
+    const bool reads_again = w->failed_flush != NULL && scrubber_damage(w->scrubber) == 0;
+    return w->scrubber->log_deleted || reads_again || scrubber_blames_open_files(w->scrubber);
+}
+
 void disk_workers_measure(struct disk_workers *w, uint64_t now_us)
 {
     measure_reads(w, now_us);
@@ -651,9 +712,13 @@ void disk_workers_measure(struct disk_workers *w, uint64_t now_us)
     job->files = xcalloc(1, sizeof *job->files);
     job->files->log_missing = w->scrubber->log_deleted;
     /* A missing log gets no new jobs, so its count of writes is final once its writer is idle. */
-    job->look->checks =
-        missing_log_check_due(&w->missing_log, now_us) && worker_pending(w->log) == 0;
+    job->look->checks = must_reopen(w) && missing_log_check_due(&w->missing_log, now_us) &&
+                        worker_pending(w->log) == 0;
     submit(w, w->snapshot, job);
+    if (w->failed_fetch.id != 0) {
+        submit_fetch(w, &w->failed_fetch);
+        w->failed_fetch.id = 0;
+    }
 }
 
 /* A log that has gone missing is left alone, because its path may lead to a copy by now. */
@@ -683,33 +748,6 @@ static void change_log(struct disk_workers *w, struct replica_output *output)
         submit(w, w->log, job);
     }
     log_reclaimer_consider(&w->reclaimer, output->trim.index != 0);
-}
-
-/* A list waits for each of its pages, so idle threads share one. Rows that may be left out have to
- * be read in order. */
-static void submit_fetch(struct disk_workers *w, const struct replica_fetch *fetch)
-{
-    struct disk_job *job = job_new(JOB_FETCH);
-    job->fetch = *fetch;
-    job->rows = xcalloc(fetch->count, sizeof *job->rows);
-    const uint32_t parts = fetch->optional > 0 ? 1 : worker_pool_split(&w->reads, fetch->count);
-    if (parts == 1) {
-        submit(w, worker_pool_choose(&w->reads, fetch->count, &job->ticket), job);
-        return;
-    }
-    job->parts_left = parts;
-    uint32_t first = 0;
-    for (uint32_t i = 0; i < parts; i++) {
-        const uint32_t count = (fetch->count - first) / (parts - i);
-        struct disk_job *part = job_new(JOB_FETCH);
-        part->whole = job;
-        part->fetch = *fetch;
-        part->fetch.revisions += first;
-        part->fetch.count = count;
-        part->rows = job->rows + first;
-        submit(w, worker_pool_choose_part(&w->reads, i, count, &part->ticket), part);
-        first += count;
-    }
 }
 
 void disk_workers_carry_out(struct disk_workers *w, struct replica_output *output)

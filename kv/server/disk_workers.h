@@ -3,7 +3,7 @@
  * them).
  *
  * The log writer makes everything that is queued durable with one synced batch: group commit. A
- * failed write or read is final: the node stops with the reason (D6).
+ * failed write is final: the node stops with the reason (D6).
  */
 #ifndef SYNOD_KV_SERVER_DISK_WORKERS_H
 #define SYNOD_KV_SERVER_DISK_WORKERS_H
@@ -20,7 +20,8 @@
 struct disk_workers {
     struct server_context *context;
     struct scrubber *scrubber;
-    struct state_flush *failed_flush; /* It has met damage, and stays here until the run ends. */
+    struct state_flush *failed_flush;  /* It has met damage, and stays here until the run ends. */
+    struct replica_fetch failed_fetch; /* It is repeated in a second, unless its id is 0. */
     struct worker *log;
     struct worker *state;
     struct worker *load;
@@ -37,6 +38,7 @@ struct disk_workers {
     bool card_pending;    /* a write of the member file is in flight */
     bool defragmented;    /* A defragmentation has ended since the last flush began. */
     bool read_warned;     /* The log has said that reads fail for a cause other than damage. */
+    int read_errno;       /* That warning was about this errno. */
     bool measure_pending; /* a measurement of the disks is in flight */
     uint64_t measure_due_us;
     uint64_t state_size; /* of the database, as measured last */

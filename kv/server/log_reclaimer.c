@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/disk/remedy.h"
 
 enum {
     ROUND_PARTS = 8,
@@ -41,7 +40,7 @@ static void round_done(void *ctx, struct job *job)
         store_advise(server_fail(r->context, r->round.err,
                                  "log database in %s: read failed: %s: %s", r->context->dir->path,
                                  err_text(r->round.err), logstore_last_error(r->pace.log)),
-                     logstore_last_errno(r->pace.log), REMEDY);
+                     logstore_last_errno(r->pace.log), store_remedy(r->round.err));
     }
 }
 

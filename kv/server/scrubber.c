@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/diag.h"
+#include "base/durable.h"
 #include "base/mem.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_guard.h"
@@ -19,7 +20,7 @@
 #include "proto/refusal.h"
 
 enum { PART_FILES, PART_LOG, PART_STATE, PARTS };
-enum { HURRY_BYTES_PER_SECOND = 128 << 20, MISSES_MAX = 3 };
+enum { HURRY_BYTES_PER_SECOND = 128 << 20, MISSES_MAX = 3, IDLE_FACTOR = 10 };
 enum { SECOND_US = 1000 * 1000, SOON_US = 60 * SECOND_US, DOUBT_US = 5 * SECOND_US };
 
 void scrubber_init(struct scrubber *c, struct server_context *context)
@@ -34,12 +35,17 @@ void scrubber_init(struct scrubber *c, struct server_context *context)
     scrubber_plan(c);
 }
 
+static bool in_doubt(const struct scrubber *c)
+{
+    return c->doubt.since_us != 0;
+}
+
 void scrubber_plan(struct scrubber *c)
 {
     const struct server_options *o = c->context->options;
     uint64_t pause_us = o->scrub_pause_us;
     c->hurries = false; /* scrubber_begin_step notices it again. */
-    if (o->scrub_rate == 0 || c->stepping) {
+    if ((o->scrub_rate == 0 && !in_doubt(c)) || c->stepping) {
         c->due_us = UINT64_MAX;
     } else if (c->due_us == UINT64_MAX) { /* it was off */
         c->due_us = server_now_us() + u64_min(pause_us, SOON_US);
@@ -62,12 +68,14 @@ struct scrub_step *scrubber_begin_step(struct scrubber *c, uint64_t now_us)
     if (c->part == PART_FILES) {
         c->wanted = wanted;
         c->postponed = false;
+        c->round_us = now_us;
     }
     ASSERT(!c->stepping);
     c->due_us = UINT64_MAX;
     c->stepping = true;
     c->step.part = c->part;
     c->step.log_missing = c->log_deleted;
+    c->step.reads_only = in_doubt(c) && c->doubt.peers_us == 0; /* Healing needs the key. */
     return &c->step;
 }
 
@@ -103,7 +111,7 @@ static int scrub_files(struct scrub_step *step)
     uint8_t key[sizeof step->key];
     int err = OK;
     step->rebuilds = datadir_decide_rebuild(dir, step->heal).action == HEAL_REBUILD;
-    if (!uncache(dir, "key") || !uncache(dir, "members")) {
+    if (step->reads_only || !uncache(dir, "key") || !uncache(dir, "members")) {
         return OK; /* until the next round */
     }
     size_t size = node_dir_read(dir, "key", key, sizeof key);
@@ -145,17 +153,45 @@ void scrub_step_run(struct scrub_step *step, const struct node_data *data)
 
 /* ---- The loop */
 
-static uint8_t damage_of(const struct scrubber *c)
+uint8_t scrubber_damage(const struct scrubber *c)
 {
     return (c->damage[0][0] != '\0' ? DAMAGE_LOG : 0) |
            (c->damage[1][0] != '\0' ? DAMAGE_STATE : 0);
 }
 
-/* Records the damage of the log or the state. An empty `cause` says that there is none. */
-static void note_damage(struct scrubber *c, const char *finder, uint8_t part, const char *cause)
+static void step_now(struct scrubber *c)
+{
+    if (!c->stepping) {
+        c->due_us = server_now_us();
+    }
+}
+
+static void note_errno(struct scrubber *c, uint8_t part, int number)
+{
+    c->errnos[part - PART_LOG] = number;
+    if (number != 0) {
+        heal_doubt_read_failed(&c->doubt, server_now_us());
+    } else if (c->errnos[0] == 0 && c->errnos[1] == 0) {
+        c->doubt = (struct heal_doubt) {0};
+    }
+}
+
+/* Records the damage of the log or the state, and the errno that it rests on, if any. An empty
+ * `cause` says that there is none. */
+static void note_damage(struct scrubber *c, const char *finder, uint8_t part, const char *cause,
+                        int number)
 {
     char *damage = c->damage[part - PART_LOG];
-    if (cause[0] != '\0' && damage[0] == '\0') {
+    const bool was_unreadable = errno_is_medium(c->errnos[part - PART_LOG]);
+    const bool is_new = damage[0] == '\0' || (was_unreadable && number == 0);
+    note_errno(c, part, number);
+    if (errno_is_medium(number) && is_new) {
+        DIAG_ERROR("%s cannot read a file: %s; this node tries again, and heals only if the error "
+                   "lasts while the others are sound; check the disk and the kernel log",
+                   finder, cause);
+    } else if (cause[0] == '\0' && was_unreadable) {
+        DIAG_INFO("the %s can be read again", part == PART_LOG ? "log" : "state");
+    } else if (cause[0] != '\0' && is_new) {
         DIAG_ERROR("%s has found damage: %s; this node keeps serving until the others "
                    "can do without its data; if 'synod status' keeps showing it, do not restart "
                    "this node, and take a backup at a node whose state is intact, or else try this "
@@ -168,8 +204,14 @@ static void note_damage(struct scrubber *c, const char *finder, uint8_t part, co
                     part == PART_LOG && cause[0] != '\0' ? REFUSAL_LOG_DAMAGED : "",
                     (int) (REASON_SIZE - sizeof REFUSAL_LOG_DAMAGED), cause);
     /* A node that will wait for a person takes its log away, too. */
-    bool stays_away = damage_of(c) != 0 && !c->rebuilds;
-    replica_disk_damaged(c->context->replica, damage_of(c) | (stays_away ? DAMAGE_LOG : 0));
+    bool stays_away = scrubber_damage(c) != 0 && !c->rebuilds;
+    replica_disk_damaged(c->context->replica, scrubber_damage(c) | (stays_away ? DAMAGE_LOG : 0));
+}
+
+/* Whether the part has damage that does not rest on an errno. */
+static bool is_proven(const struct scrubber *c, uint8_t part)
+{
+    return c->damage[part - PART_LOG][0] != '\0' && c->errnos[part - PART_LOG] == 0;
 }
 
 /* Whether the part has damage that no look at its files disproves. */
@@ -182,39 +224,59 @@ void scrubber_files_checked(struct scrubber *c, const struct files_check *check)
 {
     for (size_t i = 0; i < ARRAY_SIZE(check->err); i++) {
         const uint8_t part = (uint8_t) (PART_LOG + i);
-        if (check->err[i] == ERR_CORRUPT && c->damage[i][0] == '\0') {
+        if (check->err[i] == ERR_CORRUPT && !is_proven(c, part)) {
             c->files_lost[i] = true;
             c->doubt_until_us = server_now_us() + DOUBT_US;
-            note_damage(c, "this node", part, check->error[i].cause);
+            note_damage(c, "this node", part, check->error[i].cause, 0);
         } else if (check->err[i] == OK && c->files_lost[i] && !damage_lasts(c, part)) {
             c->files_lost[i] = false;
-            note_damage(c, "this node", part, "");
+            note_damage(c, "this node", part, "", 0);
         }
     }
 }
 
-void scrubber_job_failed(struct scrubber *c, const char *job)
+void scrubber_job_failed(struct scrubber *c, const char *job, int number)
 {
     const struct datadir *dir = c->context->dir;
     const char *cause = store_last_error(dir->data.state);
     struct error error = {0};
     error_add(&error, ERR_STATE_DAMAGED, "state database in %s: %s failed: %s", dir->path, job,
               cause[0] != '\0' ? cause : "rows are damaged or missing");
-    c->job_failed = true;
-    note_damage(c, "this node", PART_STATE, error.cause);
+    if (number == 0) {
+        c->job_failed = true;
+    } else if (is_proven(c, PART_STATE)) {
+        return;
+    } else {
+        c->job_errno_us = server_now_us();
+        if (!in_doubt(c)) {
+            step_now(c);
+        }
+    }
+    note_damage(c, "this node", PART_STATE, error.cause, number);
 }
 
-void scrubber_load_failed(struct scrubber *c, const char *cause)
+void scrubber_load_failed(struct scrubber *c, const char *cause, int number)
 {
-    if ((damage_of(c) & DAMAGE_LOG) != 0) {
+    if ((scrubber_damage(c) & DAMAGE_LOG) != 0) {
         return;
     }
-    note_damage(c, "this node", PART_LOG, cause[0] != '\0' ? cause : "entries are missing");
+    note_damage(c, "this node", PART_LOG, cause[0] != '\0' ? cause : "entries are missing", number);
     c->doubt_until_us = server_now_us() + DOUBT_US;
+    scrubber_hurry(c, 0);
+}
+
+void scrubber_hurry(struct scrubber *c, uint64_t delay_us)
+{
+    c->hurries = true;
     if (!c->stepping) {
-        c->hurries = true;
-        c->due_us = server_now_us();
+        c->due_us = u64_min(c->due_us, server_now_us() + delay_us);
     }
+}
+
+bool scrubber_blames_open_files(const struct scrubber *c)
+{
+    const bool only_errno = scrubber_damage(c) == DAMAGE_STATE && c->errnos[1] != 0;
+    return only_errno && c->clean_us > c->doubt.since_us && c->job_errno_us > c->clean_us;
 }
 
 void scrubber_log_deleted(struct scrubber *c)
@@ -224,6 +286,7 @@ void scrubber_log_deleted(struct scrubber *c)
         return;
     }
     c->log_deleted = true;
+    note_errno(c, PART_LOG, 0);
     (void) snprintf(c->damage[0], REASON_SIZE, REFUSAL_LOG_DAMAGED "%s/log was deleted", dir);
     DIAG_ERROR(
         "%s/log was deleted or moved, so this node neither votes nor acknowledges writes "
@@ -231,17 +294,31 @@ void scrubber_log_deleted(struct scrubber *c)
         "try to take a backup: synod snapshot save FILE --endpoints THIS_NODE; if that fails, save "
         "the output of: synod get --prefix '' --consistency s -w json --endpoints THIS_NODE",
         dir);
-    replica_disk_damaged(c->context->replica, damage_of(c));
+    replica_disk_damaged(c->context->replica, scrubber_damage(c));
     replica_log_deleted(c->context->replica);
-    if (!c->stepping) { /* Healing needs the small files, which a round rewrites first. */
-        c->due_us = server_now_us();
-    }
+    step_now(c); /* Healing needs the small files, which a round rewrites first. */
 }
 
 void scrubber_state_replaced(struct scrubber *c)
 {
     c->job_failed = false;
-    note_damage(c, "this node", PART_STATE, "");
+    note_damage(c, "this node", PART_STATE, "", 0);
+}
+
+/* Takes the result of a whole pass over the log or the state. */
+static void judge_pass(struct scrubber *c)
+{
+    /* The pass may have read the spot before it turned bad. A blocked job fails every second. */
+    const bool job_disagrees = c->part == PART_STATE && c->errnos[1] != 0 &&
+                               c->round_us < c->job_errno_us + (UINT64_C(2) * SECOND_US);
+    if (c->part == PART_STATE) {
+        c->clean_us = c->step.err == OK && c->round_us > c->doubt.since_us ? server_now_us() : 0;
+    }
+    if (c->step.err != OK) {
+        note_damage(c, "the scrubber", c->part, c->step.error.cause, c->step.error.number);
+    } else if (!job_disagrees) {
+        note_damage(c, "the scrubber", c->part, "", 0);
+    }
 }
 
 static void end_part(struct scrubber *c)
@@ -256,7 +333,7 @@ static void end_part(struct scrubber *c)
         c->postponed = c->postponed || c->part != PART_FILES;
     } else if (c->part != PART_FILES && !damage_lasts(c, c->part) &&
                !c->files_lost[c->part - PART_LOG]) {
-        note_damage(c, "the scrubber", c->part, c->step.err == OK ? "" : c->step.error.cause);
+        judge_pass(c);
     }
     c->part = (uint8_t) ((c->part + 1) % PARTS);
 }
@@ -265,14 +342,20 @@ static void end_part(struct scrubber *c)
 static uint64_t end_round(struct scrubber *c)
 {
     const uint64_t pause_us = c->context->options->scrub_pause_us;
+    const uint64_t read_us = (c->bytes - c->round_begin) / (HURRY_BYTES_PER_SECOND / SECOND_US);
     c->rounds++;
     c->round_begin = c->bytes;
     if (!c->postponed) {
         replica_scrubbed(c->context->replica, c->wanted);
         c->hurries = false;
     }
+    if (in_doubt(c)) {
+        /* If the error lasts, as on a lone node, fast rounds must not keep the disk busy. */
+        const uint64_t retry_us = heal_doubt_pause_us(&c->doubt, server_now_us());
+        return retry_us < HEAL_PAUSE_MAX_US ? retry_us : retry_us + (IDLE_FACTOR * read_us);
+    }
     /* Trimming or a snapshot may soon rid the node of known damage. */
-    return c->hurries || damage_of(c) != 0 ? u64_min(pause_us, SOON_US) : pause_us;
+    return c->hurries || scrubber_damage(c) != 0 ? u64_min(pause_us, SOON_US) : pause_us;
 }
 
 /* Returns why the damage that the last step has found may soon be gone, or NULL. */
@@ -285,10 +368,15 @@ static const char *reason_to_look_again(const struct scrubber *c)
         return "a folder is missing";
     }
     const bool is_new = c->part != PART_FILES && c->damage[c->part - PART_LOG][0] == '\0';
-    if (is_new && store_blames_write_ahead_file(&c->step.error)) {
+    if (is_new && c->step.error.code == STORE_WRITE_AHEAD_DAMAGED) {
         return "a *.log file is missing or damaged";
     }
     return NULL;
+}
+
+static bool is_urgent(const struct scrubber *c)
+{
+    return c->hurries || in_doubt(c);
 }
 
 void scrubber_end_step(struct scrubber *c)
@@ -299,7 +387,7 @@ void scrubber_end_step(struct scrubber *c)
     c->bytes += c->step.bytes;
     c->stepping = false;
     c->rebuilds = c->step.rebuilds;
-    const uint64_t rate = u64_max(o->scrub_rate, c->hurries ? HURRY_BYTES_PER_SECOND : 1);
+    const uint64_t rate = u64_max(o->scrub_rate, is_urgent(c) ? HURRY_BYTES_PER_SECOND : 1);
     uint64_t wait_us = c->step.bytes * SECOND_US / rate;
     const char *reason = reason_to_look_again(c);
     if (reason != NULL) {
@@ -311,15 +399,26 @@ void scrubber_end_step(struct scrubber *c)
         end_part(c);
         wait_us += c->part == PART_FILES ? end_round(c) : 0;
     }
-    c->due_us = o->scrub_rate == 0 && !c->hurries ? UINT64_MAX : server_now_us() + wait_us;
+    c->due_us = o->scrub_rate == 0 && !is_urgent(c) ? UINT64_MAX : server_now_us() + wait_us;
+}
+
+bool scrubber_may_heal(struct scrubber *c, bool replaceable, uint64_t now_us)
+{
+    if (in_doubt(c) && !is_proven(c, PART_LOG)) {
+        heal_doubt_peers(&c->doubt, replaceable, now_us);
+        return heal_doubt_is_damage(&c->doubt);
+    }
+    return replaceable && now_us >= c->doubt_until_us;
 }
 
 void scrubber_fail_if_damaged(const struct scrubber *c)
 {
-    if ((damage_of(c) & DAMAGE_LOG) != 0) {
-        error_set_default_advice(server_fail(c->context, ERR_CORRUPT, "%s", c->damage[0]), REMEDY);
-    } else if (damage_of(c) != 0) {
-        server_fail(c->context, ERR_STATE_DAMAGED, "%s", c->damage[1]);
+    if ((scrubber_damage(c) & DAMAGE_LOG) != 0) {
+        store_advise(server_fail(c->context, ERR_CORRUPT, "%s", c->damage[0]), c->errnos[0],
+                     REMEDY);
+    } else if (scrubber_damage(c) != 0) {
+        store_advise(server_fail(c->context, ERR_STATE_DAMAGED, "%s", c->damage[1]), c->errnos[1],
+                     NULL);
     }
 }
 
@@ -329,5 +428,5 @@ void scrubber_statistics(const struct scrubber *c, uint64_t disk_bytes, struct a
     figures->scrub_rounds = c->rounds;
     figures->scrub_bytes = c->bytes;
     figures->scrub_percent = c->part == PART_FILES ? 0 : (uint32_t) u64_min(percent + 1, 99);
-    figures->damage = damage_of(c) == 0 ? NULL : c->damage[c->damage[0][0] == '\0'];
+    figures->damage = scrubber_damage(c) == 0 ? NULL : c->damage[c->damage[0][0] == '\0'];
 }

@@ -6,12 +6,14 @@
  * cluster can do without this node's data.
  *
  * While a node waits for the result (kv/replica/storage/verifier.h), rounds run without a pause and
- * at a high rate, even if scrubbing is turned off.
+ * at a high rate, even if scrubbing is turned off. They also run at that rate while damage rests on
+ * an errno, because a clean pass withdraws such damage (struct heal_doubt).
  */
 #ifndef SYNOD_KV_SERVER_SCRUBBER_H
 #define SYNOD_KV_SERVER_SCRUBBER_H
 
 #include "base/error.h"
+#include "kv/membership/heal.h"
 #include "kv/server/server_context.h"
 
 /* It belongs to a disk thread from scrubber_begin_step until scrubber_end_step. */
@@ -23,6 +25,7 @@ struct scrub_step {
     uint8_t part;
     bool away;        /* The part's folder was missing before or after the step. */
     bool log_missing; /* See files_check. */
+    bool reads_only;  /* The disk is in trouble, and a write that failed would end the node. */
     bool rebuilds;    /* the node would rebuild a damaged state, as of the beginning of the round */
     int err;
     uint64_t bytes;
@@ -47,13 +50,18 @@ struct scrubber {
     uint8_t part;                /* the part whose turn it is */
     char damage[2][REASON_SIZE]; /* of log and state, as their last passes found it; "": none */
     bool rebuilds;               /* The loop's copy of step.rebuilds. */
-    bool job_failed;    /* A job has met damage in the state, which no clean pass disproves. */
+    bool job_failed;    /* A job has met wrong bytes in the state, which no pass disproves. */
     bool hurries;       /* A node waits for a round. */
     uint64_t wanted;    /* What replica_scrub_wanted said when this round began. */
     bool postponed;     /* This round could not read the log or the state. */
     bool log_deleted;   /* This lasts until the run ends. */
     bool files_lost[2]; /* `damage` stems from a files_check, and only another one withdraws it. */
     uint64_t doubt_until_us; /* The node does not heal earlier, because a file may come back. */
+    int errnos[2];           /* `damage` rests on these errnos, unless they are 0. */
+    struct heal_doubt doubt; /* It is zero while both errnos are. */
+    uint64_t job_errno_us;   /* When a job on the state last failed with an errno. */
+    uint64_t clean_us;       /* When the last pass over the state ended, if it was clean. */
+    uint64_t round_us;       /* When this round began. */
     struct scrub_step step;
 };
 
@@ -78,12 +86,26 @@ void files_check_run(struct files_check *check, const struct node_data *data);
 /* Notes lost files as damage, or withdraws that note. */
 void scrubber_files_checked(struct scrubber *c, const struct files_check *check);
 
-/* Notes that a "read" or "write" of the state has met damage, and tells the replica. */
-void scrubber_job_failed(struct scrubber *c, const char *job);
+/* Notes that a "read" or "write" of the state has met damage, and tells the replica. `number` is
+ * the errno, or 0 for wrong bytes. */
+void scrubber_job_failed(struct scrubber *c, const char *job, int number);
 
 /* Notes that a client's read of the log has met damage. A pass begins at once, and withdraws the
  * note if it is clean. */
-void scrubber_load_failed(struct scrubber *c, const char *cause);
+void scrubber_load_failed(struct scrubber *c, const char *cause, int number);
+
+/* Begins a fast round within `delay_us`, even if scrubbing is off. */
+void scrubber_hurry(struct scrubber *c, uint64_t delay_us);
+
+/* Whether jobs keep failing on the state's open files, although a pass can read them by name. */
+bool scrubber_blames_open_files(const struct scrubber *c);
+
+/* Returns the known damage, as bits of enum disk_damage. */
+uint8_t scrubber_damage(const struct scrubber *c);
+
+/* Takes the replica's word on whether the others can replace this node's data. Returns whether the
+ * damage is also certain enough for that. Call it in every turn. */
+bool scrubber_may_heal(struct scrubber *c, bool replaceable, uint64_t now_us);
 
 /* Notes that the log has been deleted, and tells the replica. */
 void scrubber_log_deleted(struct scrubber *c);

@@ -94,9 +94,9 @@ static void follow_status(struct server *s)
         disk_workers_save_card(&s->disk);
         disk_workers_scrub(&s->disk, s->context.tick_us);
     }
-    const bool awaits_files = missing_log_awaited(&s->disk.missing_log, s->context.tick_us) ||
-                              s->context.tick_us < s->scrubber.doubt_until_us;
-    if (status.disk.may_mend && !s->handles->stopping && !awaits_files) {
+    const bool may_heal = scrubber_may_heal(&s->scrubber, status.disk.may_mend, s->context.tick_us);
+    const bool awaits_log = missing_log_awaited(&s->disk.missing_log, s->context.tick_us);
+    if (may_heal && !s->handles->stopping && !awaits_log) {
         scrubber_fail_if_damaged(&s->scrubber);
     }
     if (status.removed) {
@@ -316,7 +316,7 @@ static int share_files(struct server *s, struct error *error)
 static int keep_tls(struct server *s, struct error *error)
 {
     const char *dir = s->dir.path;
-    bool had = node_dir_has(dir, "tls");
+    bool had = !node_dir_lacks(dir, "tls");
     if (had && !s->options->api.tls) {
         return FAIL_ADVISE(error, ERR_INVALID,
                            CAUSE("this node has served its clients with TLS, and now has no %s",
@@ -466,7 +466,14 @@ static int serve(struct server *s, struct error *error)
     ERR_IGNORE(uv_prepare_start(&s->handles->prepare, turn)); /* cannot fail */
     status_log_start(&s->status_log);
     server_listen_log(s);
+    const uint64_t began_us = server_now_us();
     ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT)); /* until close_all has closed every handle */
+    s->process->has_served = true;
+    /* A short run may have ended at the same bad block as the run before it. */
+    if (server_now_us() > began_us + HEAL_DOUBT_US) {
+        s->process->doubt = s->scrubber.doubt;
+        s->process->cause = s->context.error.code;
+    }
     bool given_up = s->context.error.code == ERR_FORKED &&
                     configuration_forced(replica_members(s->context.replica));
     if (!given_up && (s->context.error.code != OK || !s->handles->removed)) {
@@ -482,12 +489,11 @@ static int serve(struct server *s, struct error *error)
     return err == OK && (successor || given_up) ? datadir_was_removed(&s->dir, error) : err;
 }
 
-/* One run. It serves, unless the last one has ended with a `cause`. */
-static int live(struct server *s, int cause, struct error *error)
+/* One run. It serves, unless the last one has ended with a `cause`. The log must have `written`
+ * writes, because it may have vanished or been replaced since the last run. */
+static int live(struct server *s, int cause, uint64_t written, struct error *error)
 {
     struct server_loop *h = s->handles;
-    /* The log may vanish or be replaced once more between its check and this run. */
-    const uint64_t written = s->disk.missing_log.returned ? s->dir.written : 0;
     *h = (struct server_loop){.prepare.data = s};
     *s = (struct server) {.options = s->options,
                           .loop = s->loop,
@@ -515,20 +521,37 @@ static int live(struct server *s, int cause, struct error *error)
 
 static int live_on(struct server *s, struct error *error)
 {
-    for (;;) {
-        int err = live(s, OK, error);
-        if (s->disk.missing_log.returned && !s->process->signalled) {
-            error_clear(error);
+    struct server_process *p = s->process;
+    for (uint64_t written = 0;; error_clear(error)) {
+        int err = live(s, OK, written, error);
+        written = s->dir.written;
+        p->log_is_whole = s->dir.log_is_whole;
+        if (err != p->cause) {
+            p->doubt.peers_us = 0; /* A new log needs other peers than a new state. */
+        }
+        p->cause = err;
+        if (server_is_unreadable(err, error)) {
+            heal_doubt_read_failed(&p->doubt, server_now_us());
+        } else {
+            p->doubt = (struct heal_doubt) {0};
+        }
+        if (s->disk.missing_log.returned && !p->signalled) {
             continue;
         }
-        if (s->process->signalled || !server_heal_may(s, err)) {
+        if (p->signalled || !server_heal_may(s, err)) {
             return err;
         }
-        err = live(s, err, error);
-        if (s->process->signalled || err != OK) {
+        err = live(s, err, 0, error);
+        if (err != OK && err != ERR_AGAIN) {
             return err;
         }
-        error_clear(error);
+        if (p->signalled) {
+            return OK;
+        }
+        if (err == OK) {
+            p->doubt = (struct heal_doubt) {0};
+            written = 0;
+        }
     }
 }
 
@@ -577,6 +600,9 @@ int server_run(const struct server_options *options, struct error *error)
         server_notify_start(&s);
         err = live_on(&s, error);
         log_removal(options, err);
+        if (server_is_unreadable(err, error)) {
+            error_add(error, err, "; " REMEDY_UNREADABLE); /* It precedes all other advice. */
+        }
         server_notify_stop(&s);
         server_reload_stop(&s);
     }

@@ -87,6 +87,10 @@ struct server_options {
  */
 MUST_USE int server_run(const struct server_options *options, struct error *error);
 
+/* Whether server_run has failed over a disk or a lack of resources, so that a later start may work.
+ * That is not so after bad settings, proven damage, or a refusal by the cluster. */
+bool server_failure_may_pass(int err, const struct error *error);
+
 /* This machine's clock: microseconds since 1970. Any thread. */
 uint64_t server_wall_us(void);
 

@@ -40,6 +40,8 @@ struct claim {
     struct node_path dir; /* joining/ */
     struct contact contacts[NODES_MAX];
     uint32_t contacts_count;
+    uint8_t sought; /* Unless it is 0, nothing is claimed: it seeks peers without this damage. */
+    uint64_t sound_votes; /* The voters that this search has found. */
     uint64_t began_ms;
     bool pending; /* a member works on it */
     bool found;   /* a member of the cluster that the ticket names has answered */
@@ -180,6 +182,34 @@ static int hear(struct claim *c, struct contact *contact, struct buf *why)
     }
 }
 
+/* A new state needs one peer that has a state, and a new id needs a quorum of voters. A member file
+ * that is lost or outdated cannot name those, so then any member of the cluster has to do. */
+static int hear_search(struct claim *c, const struct contact *contact)
+{
+    const struct datadir *dir = &c->server->dir;
+    const struct configuration *members = &dir->found.members;
+    const char *name = dir->identity.name;
+    const bool outdated = dir->found.id == 0 || c->answer.known > members->number;
+    const bool named = outdated && (name[0] == '\0' || strcmp(c->answer.name, name) == 0);
+    const bool sound = c->answer.configuration.begun && (c->answer.damage & c->sought) == 0;
+    if (!sound || (contact->foreign && !named)) {
+        return ERR_AGAIN;
+    }
+    if (c->sought == DAMAGE_STATE) {
+        return c->answer.applied > 0 ? OK : ERR_AGAIN;
+    }
+    if (outdated) {
+        return OK;
+    }
+    struct membership voters;
+    configuration_voters(members, &voters);
+    const int rank = membership_rank(&voters, c->answer.from);
+    if (rank >= 0) {
+        c->sound_votes |= UINT64_C(1) << rank;
+    }
+    return quorum_reached(&voters, c->sound_votes) ? OK : ERR_AGAIN;
+}
+
 /* ---- The transport's callbacks. Every connection ends after the hellos. */
 
 static int make_hello(void *ctx, uint32_t to, struct buf *out)
@@ -213,7 +243,11 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     memcpy(key.bytes, g->key, NODE_KEY_SIZE);
     contact->foreign = !is_trusted(c, &key);
     c->found = c->found || (!contact->foreign && c->answer.configuration.begun);
-    c->result = contact->foreign ? hear_foreign(c, why) : hear(c, contact, why);
+    if (c->sought != 0) {
+        c->result = hear_search(c, contact);
+    } else {
+        c->result = contact->foreign ? hear_foreign(c, why) : hear(c, contact, why);
+    }
     if (c->result != ERR_AGAIN) {
         uv_stop(c->server->loop);
     }
@@ -231,10 +265,29 @@ static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
     (void) snprintf(contact->reason, sizeof contact->reason, "%s", reason); /* cut */
 }
 
+/* The peers may have gone since they were seen, and the old files may be readable again. But a copy
+ * of a running member has to wait for its refusal. */
+static bool gives_up(const struct claim *c)
+{
+    bool in_use = false;
+    for (uint32_t i = 0; i < c->contacts_count; i++) {
+        in_use = in_use || c->contacts[i].in_use_ms != 0;
+    }
+    const bool waited = uv_now(c->server->loop) >= c->began_ms + REPEAT_MS;
+    return c->server->process->doubt.since_us != 0 && waited && !in_use;
+}
+
 static void tell(uv_timer_t *timer)
 {
     struct claim *c = timer->data;
     struct buf line;
+    if (c->result == ERR_AGAIN && (c->sought != 0 || gives_up(c))) {
+        c->result = ERR_TIMEOUT;
+    }
+    if (c->result != ERR_AGAIN) {
+        uv_stop(c->server->loop);
+        return;
+    }
     if (c->server->process->restored && !c->found) {
         c->result = ERR_MISMATCH; /* the ticket's cluster is gone */
         uv_stop(c->server->loop);
@@ -257,7 +310,7 @@ static void tell(uv_timer_t *timer)
 }
 
 /* Runs the loop until there is a result or a signal. */
-static int ask(struct claim *c)
+static int ask(struct claim *c, uint64_t tell_ms)
 {
     struct server *s = c->server;
     struct transport *transport;
@@ -278,13 +331,40 @@ static int ask(struct claim *c)
     }
     uv_update_time(s->loop);
     c->began_ms = uv_now(s->loop);
-    s->doing = "asking to join the cluster; a majority of the members must be running";
+    if (c->sought == 0) {
+        s->doing = "asking to join the cluster; a majority of the members must be running";
+    }
     s->timer->data = c;
-    ERR_IGNORE(uv_timer_start(s->timer, tell, TELL_MS, REPEAT_MS)); /* not closing */
+    ERR_IGNORE(uv_timer_start(s->timer, tell, tell_ms, REPEAT_MS)); /* not closing */
     ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                    /* until uv_stop */
     ERR_IGNORE(uv_timer_stop(s->timer));
     transport_close(transport, NULL, NULL);
     return c->result == ERR_AGAIN ? ERR_CLOSED : c->result;
+}
+
+bool server_find_peers(struct server *s, int cause, uint64_t timeout_ms)
+{
+    /* Without a proof or an address, no member gives an id to this key, which is used only once. */
+    uint8_t secret[TLS_SECRET_SIZE];
+    if (uv_random(NULL, NULL, secret, sizeof secret, 0, NULL) != 0) {
+        return false;
+    }
+    struct claim c = {
+        .server = s,
+        .applicant = {.attributes.name = s->options->self.name,
+                      .format_max = s->options->replica.format_max},
+        .key = tls_identity_derive(secret),
+        .sought = cause == ERR_CORRUPT ? DAMAGE_LOG : DAMAGE_STATE,
+        .result = ERR_AGAIN,
+    };
+    for (uint32_t i = 0; s->options->join != NULL && i < s->options->join->peers_count; i++) {
+        add_contact(&c, s->options->join->peers[i].text);
+    }
+    add_members(&c, &s->dir.found.members);
+    add_members(&c, s->options->replica.file);
+    const int err = ask(&c, timeout_ms);
+    tls_identity_free(c.key);
+    return err == OK;
 }
 
 /* ---- The new directory */
@@ -294,7 +374,7 @@ static int open_new_key(struct claim *c)
 {
     const struct node_path path = node_dir_path(c->dir.text, "key");
     int err = tls_identity_open(path.text, &c->key, c->error);
-    if (err == ERR_NOT_FOUND || err == ERR_CORRUPT) {
+    if (err == ERR_NOT_FOUND || (err == ERR_CORRUPT && c->error->number == 0)) {
         error_clear(c->error);
         (void) unlink(path.text); /* else the next call fails */
         err = tls_identity_create(path.text, c->error);
@@ -373,7 +453,7 @@ int server_claim(struct server *s, const struct ticket *ticket, struct tls_ident
     err = err != OK ? err : datadir_lock(&s->dir, &s->process->lock_fd, error);
     err = err != OK ? err : open_new_key(&c);
     err = err != OK ? err : node_dir_sync(s->dir.path, error);
-    err = err != OK ? err : ask(&c);
+    err = err != OK ? err : ask(&c, TELL_MS);
     if (err == OK) {
         err = fill(&c);
         value_unref(c.welcome.sign.value);

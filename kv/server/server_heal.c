@@ -3,10 +3,14 @@
  * in its command, or heals by its old key, or says what somebody must do
  * (docs/guide/operations.md).
  */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
+#include <uv.h>
+
 #include "base/diag.h"
+#include "base/durable.h"
 #include "base/mem.h"
 #include "base/text/shell.h"
 #include "kv/datadir/node_evidence.h"
@@ -40,6 +44,56 @@ static int join(struct server *s, struct error *error)
     return err;
 }
 
+/* ---- Files that cannot be read (struct heal_doubt) */
+
+bool server_is_unreadable(int err, const struct error *error)
+{
+    const bool damage = err == ERR_CORRUPT || err == ERR_STATE_DAMAGED || err == ERR_COMPACTED;
+    return damage && errno_is_medium(error->number);
+}
+
+bool server_failure_may_pass(int err, const struct error *error)
+{
+    static const int wrong_paths[] = {ENOTDIR, EISDIR, EEXIST, ELOOP, ENAMETOOLONG};
+    for (size_t i = 0; i < ARRAY_SIZE(wrong_paths); i++) {
+        if (error->number == wrong_paths[i]) {
+            return false;
+        }
+    }
+    return err == ERR_IO || err == ERR_NO_SPACE || server_is_unreadable(err, error);
+}
+
+static bool in_doubt(const struct server *s)
+{
+    return s->process->doubt.since_us != 0 && !heal_doubt_is_damage(&s->process->doubt);
+}
+
+static void end_pause(uv_timer_t *timer)
+{
+    uv_stop(timer->loop);
+}
+
+/* Pauses, and looks for the peers. `advice` is for an error that lasts. Returns ERR_AGAIN, or
+ * ERR_CLOSED after a signal. */
+static int read_again(struct server *s, int cause, const struct error *error, const char *advice)
+{
+    struct server_process *p = s->process;
+    const uint64_t pause_ms = heal_doubt_pause_us(&p->doubt, server_now_us()) / 1000;
+    const bool lasts = p->doubt.failed_us >= p->doubt.since_us + HEAL_DOUBT_US;
+    DIAG_ERROR("%s; the error may pass, so this node keeps its files, and will read them again; "
+               "check the disk and the kernel log%s%s",
+               error->cause, lasts ? "; if the error stays: " : "", lasts ? advice : "");
+    s->doing = "cannot read its files, and tries again";
+    uv_update_time(s->loop);
+    ERR_IGNORE(uv_timer_start(s->timer, end_pause, pause_ms, 0)); /* It is not closing. */
+    ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                  /* until uv_stop */
+    if (!p->signalled) {
+        const bool sound = p->log_is_whole || server_find_peers(s, cause, pause_ms / 2);
+        heal_doubt_peers(&p->doubt, sound, server_now_us());
+    }
+    return p->signalled ? ERR_CLOSED : ERR_AGAIN;
+}
+
 /* ---- Healing */
 
 static int heal(struct server *s, int cause, struct error *error)
@@ -61,7 +115,7 @@ static int heal(struct server *s, int cause, struct error *error)
                      "--initial-cluster-token");
         return cause;
     }
-    if (facts.voters == 2) {
+    if (facts.voters == 2 && !in_doubt(s)) {
         DIAG_WARN("this node was one of two voters, and the other one alone cannot replace it; "
                   "unless a third has joined since, " REMEDY_COPY "; without one, " REMEDY_REPAIR);
     } else if (decision.action == HEAL_NEEDS_COPY) {
@@ -78,6 +132,9 @@ static int heal(struct server *s, int cause, struct error *error)
                                 "--data-dir, and another cluster.name in its configuration");
         }
         return cause;
+    }
+    if (in_doubt(s)) {
+        return ERR_AGAIN;
     }
     DIAG_ERROR("%s", error_line(error).text);
     DIAG_WARN("healing: node %u is requesting a new id, and keeps its data until it has one",
@@ -138,6 +195,9 @@ static int rebuild(const struct server *s, struct error *error)
                      decision.obstacle, shell_word(dir).text);
         return ERR_STATE_DAMAGED;
     }
+    if (in_doubt(s)) {
+        return ERR_AGAIN;
+    }
     DIAG_ERROR("%s; this node keeps its id and its log, and rebuilds the state", error->cause);
     error_clear(error);
     return node_dir_write(dir, "rebuild", bytes_str("The state is damaged.\n"), error);
@@ -145,20 +205,36 @@ static int rebuild(const struct server *s, struct error *error)
 
 bool server_heal_may(const struct server *s, int cause)
 {
+    if (s->process->doubt.since_us != 0) {
+        return true;
+    }
     return heal_is_damage(cause) || cause == ERR_STATE_DAMAGED || cause == ERR_EMPTY ||
            cause == ERR_MEMBER_UNKNOWN || (cause == ERR_NOT_FOUND && s->options->join != NULL);
 }
 
-int server_heal(struct server *s, int cause, struct error *error)
+/* Works like server_heal, but returns ERR_AGAIN without a pause. */
+static int find_new_data(struct server *s, int cause, struct error *error)
 {
     const struct ticket *ticket = s->options->join;
     if (cause == ERR_STATE_DAMAGED) {
         return rebuild(s, error);
     }
+    if (cause == ERR_COMPACTED) {
+        return cause;
+    }
+    /* Only a new secret shows that an operator wants the old data replaced, and only the member
+     * file can tell that it is new. */
+    const bool may_be_old = ticket != NULL && (ticket->pins_count == 0 || s->dir.found.id == 0);
+    if (may_be_old && in_doubt(s)) {
+        return ERR_AGAIN;
+    }
     if (ticket != NULL &&
         (cause == ERR_NOT_FOUND || ticket->pins_count == 0 || server_ticket_unspent(s))) {
         struct error refusal = {0};
         int err = join(s, &refusal);
+        if (err == ERR_TIMEOUT) {
+            return err;
+        }
         /* The command of a service may hold a token of long ago. */
         bool outdated = (err == ERR_MEMBER_UNKNOWN || err == ERR_MISMATCH) && heal_is_damage(cause);
         if (!outdated) {
@@ -172,4 +248,28 @@ int server_heal(struct server *s, int cause, struct error *error)
         return err;
     }
     return cause == ERR_MEMBER_UNKNOWN ? heal_on(s, cause, error) : heal(s, cause, error);
+}
+
+int server_heal(struct server *s, int cause, struct error *error)
+{
+    const int err = find_new_data(s, cause, error);
+    if (s->process->doubt.since_us == 0) {
+        return err;
+    }
+    if (err == ERR_AGAIN || err == ERR_TIMEOUT) {
+        return read_again(s, cause, error,
+                          "the node heals when enough sound peers are running; if most voters are "
+                          "damaged or gone, " REMEDY_REPAIR);
+    }
+    const bool asks = datadir_decide_rebuild(s->dir.path, s->dir.options->heal).action == HEAL_ASK;
+    if (err == cause && asks && !in_doubt(s)) {
+        error->number = 0; /* It is damage now. A restart would only make the peers scrub again. */
+        return err;
+    }
+    /* A node that cannot heal exits if it has just been started. If it has served, nobody may be
+     * there to start it again. */
+    if (err == cause && s->process->has_served) {
+        return read_again(s, cause, error, error->advice);
+    }
+    return err;
 }

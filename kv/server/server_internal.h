@@ -18,6 +18,10 @@ struct server_reload;
 /* What lasts from one run of a node to the next in the same process. */
 struct server_process {
     bool signalled;
+    bool has_served;
+    struct heal_doubt doubt; /* It is zero unless the last run has ended over an unreadable file. */
+    int cause;               /* That run has ended with this error. */
+    bool log_is_whole;       /* This is datadir.log_is_whole of that run. */
     bool restored;     /* the directory holds a founder that was restored, and has not begun */
     bool join_ignored; /* no cluster has taken the token of --join for that founder */
     int lock_fd;       /* of the data directory; -1: it is not locked yet */
@@ -105,18 +109,26 @@ MUST_USE int server_listen_try(struct server *s, const struct member_attributes 
 void server_listen_log(const struct server *s); /* says where it listens, and warns of plain text */
 
 /* server_heal.c. `cause` has ended the last run, and `error` has its line. ERR_MEMBER_UNKNOWN
- * stands for a removed member. OK: there is new data to serve from. */
+ * stands for a removed member. OK: there is new data to serve from. ERR_AGAIN: the old data may be
+ * readable by now. */
 MUST_USE int server_heal(struct server *s, int cause, struct error *error);
 bool server_heal_may(const struct server *s, int cause); /* whether to call it */
+/* Whether a run has ended with a verdict of damage that rests on an error of the medium. */
+bool server_is_unreadable(int err, const struct error *error);
 bool server_ticket_unspent(const struct server *s); /* the command has a secret that is new here */
 
 /* server_claim.c. Asks the members of the ticket, or (NULL) of the card, until they give a final
  * answer. `proof`: NULL after etcd's MemberAdd. More errors: ERR_MEMBER_UNKNOWN, ERR_EXISTS (as in
  * join_hear), ERR_MISMATCH (another cluster), ERR_INVALID (the cluster demands more of its
  * clients), and those of listening and of the disk. If the directory was restored and no cluster
- * takes the ticket, it sets server_process.join_ignored and returns OK. */
+ * takes the ticket, it sets server_process.join_ignored and returns OK. A node whose files may
+ * only be unreadable gives up after a minute, with ERR_TIMEOUT. */
 MUST_USE int server_claim(struct server *s, const struct ticket *ticket, struct tls_identity *proof,
                           const struct member_attributes *self, struct error *error);
+
+/* Looks for the running peers without damage that healing from `cause` needs. It changes nothing,
+ * here or there. */
+bool server_find_peers(struct server *s, int cause, uint64_t timeout_ms);
 
 /* server_metrics.c: functions for api_options, whose ctx is the server. */
 void server_figures(void *ctx, struct api_figures *ret_figures);

@@ -44,7 +44,7 @@ int trace_json_new(const char *path, struct trace_json **ret_trace, struct error
     struct trace_json *t;
     int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     if (fd < 0) {
-        return FAIL_ADVISE(error, ERR_IO, CAUSE("trace file %s: %s", path, strerror(errno)),
+        return FAIL_ADVISE(error, ERR_INVALID, CAUSE("trace file %s: %s", path, strerror(errno)),
                            ADVICE("specify a writable file"));
     }
     /* Not at the open, which has to wait for the reader of a FIFO. An open file cannot refuse. */

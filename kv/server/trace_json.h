@@ -13,7 +13,7 @@
 
 struct trace_json;
 
-/* Appends to the file, making it if needed. `error` gets one line. Errors: ERR_IO. */
+/* Appends to the file, making it if needed. `error` gets one line. Errors: ERR_INVALID. */
 MUST_USE int trace_json_new(const char *path, struct trace_json **ret_trace, struct error *error);
 void trace_json_free(struct trace_json *t); /* flushes; NULL is legal */
 

@@ -323,7 +323,8 @@ static void explain_health(struct findings *list, const char *who, const struct 
         } else if (condition == CONDITION_LOG_DAMAGED) {
             const Api__ConfigurationMember *self = why_member(view->known, view->known->node);
             findings_add(list, FINDING_PROBLEM, who,
-                         "%.2000s; this node may stop at any time, so replace its data while the "
+                         "%.2000s; an I/O error may pass by itself, or with a restart; otherwise "
+                         "this node may stop at any time, so replace its data while the "
                          "others are sound: let it heal, or run 'synod member replace %s'; if "
                          "they are not, take a backup, and do not restart it",
                          error, self == NULL ? "NAME" : why_name(self, list->arena));
@@ -734,6 +735,7 @@ Api__WhyResponse *why_explain(const struct why_views *given, struct arena *arena
         if (v->known != NULL) {
             join_sides(&in, v);
             in.disk_hangs = in.disk_hangs || why_error(v->status, CONDITION_DISK_HANGS) != NULL ||
+                            why_error(v->status, CONDITION_CANNOT_READ) != NULL ||
                             why_error(v->status, CONDITION_BLOCKED) != NULL;
         }
     }

@@ -96,8 +96,9 @@ static const char *tell_missing(const struct scene *s)
 
 static const char *tell_own_trouble(const struct scene *s)
 {
-    static const enum condition troubles[] = {CONDITION_BLOCKED, CONDITION_DISK_HANGS,
-                                              CONDITION_LACKS_SPACE, CONDITION_STATE_LOST};
+    static const enum condition troubles[] = {CONDITION_BLOCKED, CONDITION_CANNOT_READ,
+                                              CONDITION_DISK_HANGS, CONDITION_LACKS_SPACE,
+                                              CONDITION_STATE_LOST};
     const Api__StatusResponse *status = s->views->at->status;
     for (size_t i = 0; i < ARRAY_SIZE(troubles); i++) {
         const char *error = why_error(status, troubles[i]);

@@ -101,7 +101,7 @@ static int listen_error(int rv)
     if (rv == UV_EADDRINUSE) {
         return ERR_ADDRESS_IN_USE;
     }
-    return rv == UV_EADDRNOTAVAIL || rv == UV_EINVAL ? ERR_INVALID : ERR_IO;
+    return rv == UV_EMFILE || rv == UV_ENFILE ? ERR_IO : ERR_INVALID;
 }
 
 int transport_listen(struct transport *t, const char *host, uint16_t port, struct error *error)

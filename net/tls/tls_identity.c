@@ -43,6 +43,9 @@ static int key_error(struct error *error, const char *path, int err, const char 
 static int system_error(struct error *error, const char *path)
 {
     int number = errno;
+    if (error != NULL) {
+        error->number = number;
+    }
     return key_error(error, path, number == ENOSPC ? ERR_NO_SPACE : ERR_IO, strerror(number), "");
 }
 
@@ -81,11 +84,13 @@ int tls_no_password(char *to, int size, int writing, void *ctx)
     return -1;
 }
 
-/* Both halves of the file, if they belong together; NULL if not. */
-static EVP_PKEY *key_read(FILE *file)
+/* Both halves of the file, if they belong together; NULL if not. `ret_number` gets the errno of a
+ * failed read, or 0. */
+static EVP_PKEY *key_read(FILE *file, int *ret_number)
 {
     char text[DURABLE_BLOCK_SIZE] = "";
     const ssize_t size = durable_read(fileno(file), text, sizeof text, 0);
+    *ret_number = size < 0 ? errno : 0;
     BIO *in = BIO_new_mem_buf(text, size < 0 ? 0 : (int) size);
     ASSERT(in != NULL);
     EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, tls_no_password, NULL);
@@ -123,8 +128,13 @@ static int key_open(const char *path, bool mends, EVP_PKEY **ret_key, struct err
                         "run chmod 600 on it; if its file system ignores modes, as a Windows drive "
                         "does, move the data directory to another");
     } else {
-        *ret_key = key_read(file);
-        if (*ret_key == NULL) {
+        int number = 0;
+        *ret_key = key_read(file, &number);
+        if (number != 0) {
+            errno = number;
+            err = system_error(error, path);
+            err = errno_is_medium(number) ? ERR_CORRUPT : err;
+        } else if (*ret_key == NULL) {
             err = key_error(
                 error, path, ERR_CORRUPT,
                 "it is damaged (no Ed25519 key pair), and the other nodes know this one by it",

@@ -9,6 +9,9 @@
  */
 #include "tests/fuzz/fuzz.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "base/assert.h"
 #include "base/hash/crc32c.h"
 #include "base/enc.h"
@@ -96,9 +99,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         ASSERT(node_dir_write(dir, names[i], buf_bytes(&files[i]), NULL) == OK);
     }
-    uint64_t offset = 0;
-    (void) leveldb_table_find_damage(node_dir_path(dir, names[TABLE]).text, &offset);
-    ASSERT(offset <= files[TABLE].size);
+    struct error flaw = {0};
+    if (leveldb_table_verify(node_dir_path(dir, names[TABLE]).text, &flaw) == ERR_CORRUPT) {
+        ASSERT(strtoull(strrchr(flaw.cause, ' '), NULL, 10) <= files[TABLE].size); /* the offset */
+    }
     look(dir, (enum dump_part)(DUMP_VERSIONS + cut % 3), &error);
     const int err = leveldb_check(dir, &error);
     ASSERT(err == (error.code == OK ? OK : ERR_CORRUPT));

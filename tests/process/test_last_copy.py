@@ -32,11 +32,13 @@ ACCIDENTS = {
     "values_deleted": ("rm state/*.val", GONE, GONE),
     "wal_deleted": ("find . -name '*.log' -delete", DISK, DISK),
     "wal_emptied": ("find . -name '*.log' -exec truncate -s 0 {} +", DISK, DISK),
+    "wal_echoed": ("for f in $(find . -name '*.log'); do echo >$f; done", DISK, DISK),
     "wal_gzipped": ("find . -name '*.log' -exec gzip {} +", DISK, DISK),
 }
 STORES = log_stores()
 IN_CI = {
     ("wal_deleted", "leveldb", "kill", 3),
+    ("wal_echoed", "leveldb", "kill", 1),
     ("wal_emptied", "segments", "stopped", 1),
     ("dir_deleted", "segments", "kill", 3),
     ("entry_flipped", "segments", "term", 1),

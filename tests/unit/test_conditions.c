@@ -75,6 +75,7 @@ static void cause(uint32_t troubles)
     r->ctx.stateless = (troubles & LOST) != 0;
     r->disk.status.log_deleted = (troubles & DELETED) != 0;
     r->disk.status.blocked = (troubles & BLOCKED) != 0;
+    r->disk.status.damaged = r->disk.status.blocked;
     r->disk.status.hangs = (troubles & HANGS) != 0 ? "log" : NULL;
     r->disk.status.log_wait_us = 3000000;
     r->monitor.stuck_us = (troubles & STUCK) != 0 ? 9000000 : 0;
@@ -120,6 +121,8 @@ TEST(test_conditions_keep_their_released_words)
         assert_non_null(strstr(front_http("/health", NULL), verdict));
         assert_non_null(strstr(front_http("/readyz", NULL), verdict));
         assert_non_null(strstr(front_http("/readyz", NULL), probe));
+        assert_int_equal(strstr(front_http("/metrics", NULL), "\nsynod_disk_hangs 1") != NULL,
+                         strstr(cases[i].status, "hangs") != NULL);
         assert_non_null(strstr(front_http("/livez", NULL), "HTTP/1.1 200"));
         front_end();
     }

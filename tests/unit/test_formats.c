@@ -79,7 +79,7 @@ static const struct {
     uint32_t number;
 } ignorable[] = {
     {"PeerHello", 20}, {"PeerHello", 21}, {"PeerHello", 22},
-    {"PeerHello", 23}, {"PeerHello", 24}, {"PeerHello", 25}, {"PeerHello", 26},
+    {"PeerHello", 23}, {"PeerHello", 24}, {"PeerHello", 25}, {"PeerHello", 26}, {"PeerHello", 27},
 };
 
 static struct {

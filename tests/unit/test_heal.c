@@ -81,3 +81,39 @@ TEST(test_heal_rebuild_waits_for_a_person_if_told_to_or_after_repeated_damage)
                                     .evidence_count = HEAL_EVIDENCE_MAX},
                "too often");
 }
+
+/* Each letter is an event, five seconds after the last: a read fails (f), or the peers are sound
+ * (P) or not (p). */
+TEST(test_heal_errno_is_damage_only_if_it_lasts_and_follows_sound_peers)
+{
+    static const struct {
+        const char *events;
+        bool is_damage;
+    } cases[] = {
+        {"", false},     {"PPP", false},  {"fffff", false}, {"Pff", false},
+        {"Pfff", true},  {"fPf", true},   {"fPfP", true},   {"fffP", false},
+        {"fPpf", false}, {"fPfp", false}, {"fPfpP", false}, {"fPfpPf", true},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct heal_doubt doubt = {0};
+        uint64_t now_us = 0;
+        for (const char *event = cases[i].events; *event != '\0'; event++) {
+            now_us += HEAL_DOUBT_US / 2;
+            if (*event == 'f') {
+                heal_doubt_read_failed(&doubt, now_us);
+            } else {
+                heal_doubt_peers(&doubt, *event == 'P', now_us);
+            }
+        }
+        assert_int_equal(heal_doubt_is_damage(&doubt), cases[i].is_damage);
+    }
+}
+
+TEST(test_heal_pauses_grow_to_a_limit)
+{
+    struct heal_doubt doubt = {0};
+    heal_doubt_read_failed(&doubt, 1);
+    assert_int_equal(heal_doubt_pause_us(&doubt, 1), 1000000);
+    assert_int_equal(heal_doubt_pause_us(&doubt, 10000001), 5000000);
+    assert_int_equal(heal_doubt_pause_us(&doubt, UINT32_MAX), HEAL_PAUSE_MAX_US);
+}

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "kv/api/api_internal.h"
+#include "kv/replica/replica_conditions.h"
 #include "kv/watch/watch.h"
 #include "net/metrics.h"
 
@@ -120,7 +121,7 @@ static void write_state(const struct api_figures *f, const struct replica_status
     metrics_write(out, metrics, ARRAY_SIZE(metrics));
 }
 
-static void write_space(const struct replica_status *s, struct buf *out)
+static void write_space(const struct replica_status *s, uint32_t conditions, struct buf *out)
 {
     const struct metric quota = {"etcd_server_quota_backend_bytes", GAUGE,
                                  "limits.quota_bytes, which applies to the size in use.",
@@ -129,7 +130,10 @@ static void write_space(const struct replica_status *s, struct buf *out)
         {"etcd_disk_defrag_inflight", GAUGE, "1 during a defragmentation.", s->defragmenting},
         {"synod_disk_hangs", GAUGE,
          "1 while a job has waited for the disk for more than timing.disk_stuck_ms.",
-         s->disk.hangs != NULL},
+         conditions_have(conditions, CONDITION_DISK_HANGS)},
+        {"synod_disk_unreadable", GAUGE,
+         "1 while a lack of permissions or resources keeps this node from applying writes.",
+         conditions_have(conditions, CONDITION_CANNOT_READ)},
         {"synod_disk_free_bytes", GAUGE,
          "Free space on the data disk, or on the log disk if that is fuller.", s->space.disk_free},
         {"synod_disk_reserve_bytes", GAUGE, "With less than this free, a voter may raise NOSPACE.",
@@ -340,7 +344,7 @@ void api_metrics(struct api *a, struct buf *out)
     write_identity(&status.consensus, out);
     write_consensus(a, &status, out);
     write_state(&figures, &status, out);
-    write_space(&status, out);
+    write_space(&status, replica_conditions(a->replica, &status), out);
     write_scrub(&figures, out);
     write_watches(a, out);
     write_requests(a, &status, out);

@@ -132,7 +132,8 @@ static int run_node(struct cli *cli, struct etcd_input *in)
     if (etcd_node_make(&trial, ETCD_DATA_MEMBER, &node) != OK) {
         return cli_fail_error(cli, CLI_USAGE);
     }
-    int code = folder != dir ? etcd_member_refuse_nested(cli, folder) : CLI_OK;
+    int code = cli_check_data_dir(cli, folder);
+    code = code == CLI_OK && folder != dir ? etcd_member_refuse_nested(cli, folder) : code;
     code = code == CLI_OK && folder != dir ? etcd_import_run(cli, in, folder) : code;
     const enum etcd_data data = data_in(folder);
     code = code == CLI_OK && data == ETCD_DATA_NONE ? etcd_restore_recall(cli, in, folder) : code;

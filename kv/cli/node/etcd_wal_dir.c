@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/durable.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"
@@ -23,6 +24,10 @@ int etcd_wal_dir_link(struct cli *cli, struct etcd_wal_dir link)
     const char *wal_dir = below ? cli_format(cli, "%s/synod", link.wal_dir) : link.wal_dir;
     struct stat here;
     struct stat there;
+    if (!node_dir_has(wal_dir, ".") && !errno_is_missing(errno)) {
+        return cli_fail(cli, cli->env->disk_exit_code, "cannot look at --wal-dir %s: %s", wal_dir,
+                        strerror(errno));
+    }
     if (etcd_wal_exists(wal_dir)) {
         return cli_fail(cli, CLI_LOCAL,
                         "--wal-dir %s holds the WAL of etcd; keep it with etcd's data, and give "

@@ -87,6 +87,16 @@ bool cli_has_member_file(const char *dir)
     return node_dir_has(dir, "members") || node_dir_has(dir, "joining/members");
 }
 
+int cli_check_data_dir(struct cli *cli, const char *dir)
+{
+    const int err = node_dir_check_names(dir, &cli->failure);
+    if (err == OK) {
+        return CLI_OK;
+    }
+    const bool may_pass = server_failure_may_pass(err, &cli->failure);
+    return cli_fail_error(cli, may_pass ? cli->env->disk_exit_code : CLI_LOCAL);
+}
+
 /* A node that joins or has a directory need not be in the file. */
 static int choose_joined(struct cli *cli, struct config *c, const struct cli_args *args)
 {
@@ -97,6 +107,11 @@ static int choose_joined(struct cli *cli, struct config *c, const struct cli_arg
         struct node_card card;
         bool settling = node_dir_has(dir, "joining/members");
         node_card_load(&card, settling ? node_dir_path(dir, "joining").text : dir);
+        if (card.read_errno != 0 && node != NULL && find_member(c, node) == NULL) {
+            return cli_fail(cli, cli->env->disk_exit_code,
+                            "cannot read %s/members: %s; check the permissions and the disk", dir,
+                            strerror(card.read_errno));
+        }
         name = card.id == 0 || (!settling && node_card_is_foreign(&card, dir))
                    ? NULL
                    : arena_strdup(&cli->arena, configuration_member(&card.members, card.id)->name);
@@ -263,6 +278,9 @@ int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s)
         error_advise(&cli->failure, "%s", other);
     }
     code = err == ERR_ADDRESS_IN_USE ? CLI_PORT_IN_USE : CLI_LOCAL;
+    if (server_failure_may_pass(err, &cli->failure)) {
+        code = cli->env->disk_exit_code;
+    }
     if (s->options.self.name[0] == '\0') {
         return cli_fail_error(cli, code);
     }
@@ -407,7 +425,10 @@ static int load_unlisted(struct cli *cli, struct cli_args *args, struct serve *s
     /* A named directory that has lost its card may be that of any member. */
     const bool alone = usual || may_found(args) || node_dir_has(dir, RESTORED_ALONE);
     dir = dir == NULL ? layout_find(&cli->arena, CLUSTER_DIR_DEFAULT) : dir;
-    const int code = admit_alone(cli, args, dir, s->options.unasked);
+    int code = cli_check_data_dir(cli, dir);
+    if (code == CLI_OK) {
+        code = admit_alone(cli, args, dir, s->options.unasked);
+    }
     args->values[SERVE_DATA_DIR] = (struct cli_value){.set = true, .text = dir};
     if (code != CLI_OK || !alone || cli_has_member_file(dir)) {
         return code;
@@ -427,6 +448,10 @@ int serve_load(struct cli *cli, struct cli_args *args, struct serve *s)
         return cli_fail(cli, CLI_USAGE,
                         "--config FILE is required for --node and --check; ready-made files are in "
                         "cluster-configs/");
+    }
+    const int code = dir == NULL || v[SERVE_CHECK].set ? CLI_OK : cli_check_data_dir(cli, dir);
+    if (code != CLI_OK) {
+        return code;
     }
     const bool used = dir != NULL && cli_has_member_file(dir);
     const bool joined = !v[SERVE_CHECK].set && (used || v[SERVE_JOIN].set);

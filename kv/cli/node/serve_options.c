@@ -175,7 +175,7 @@ static int map_gate(struct cli *cli, const struct cli_args *args, struct serve *
     o->replica.gate = (struct formation_gate) {
         .listen_us = (uint64_t) ms * 1000,
         .waits = !v[SERVE_INIT].set &&
-                 (v[SERVE_WAIT_FOR_INIT].set || node_dir_has(o->dir.path, SERVER_NEEDS_INIT)),
+                 (v[SERVE_WAIT_FOR_INIT].set || !node_dir_lacks(o->dir.path, SERVER_NEEDS_INIT)),
     };
     /* Scripts call etcd as soon as they have started it, and etcd lets them wait. */
     o->as_etcd = s->etcd != NULL;

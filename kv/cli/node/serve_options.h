@@ -85,6 +85,10 @@ int cli_serve_restore(struct cli *cli, struct config *c, const char *node, const
 /* Whether the data directory itself says which member of which cluster it is. */
 bool cli_has_member_file(const char *dir);
 
+/* Fails if the disk cannot tell which files the data directory has, so that it does not pass for an
+ * empty one. Returns an exit code. */
+MUST_USE int cli_check_data_dir(struct cli *cli, const char *dir);
+
 /* Logs the notes of the input, and runs the node that etcd's flags describe. `c` is made from its
  * settings. Returns an exit code. */
 int cli_serve_etcd(struct cli *cli, struct config *c, const struct etcd_node *node,

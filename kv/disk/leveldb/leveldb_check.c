@@ -32,6 +32,7 @@
 #include "base/mem.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
+#include "kv/disk/store_guard.h"
 #include "kv/disk/store_internal.h"
 
 enum {
@@ -447,14 +448,14 @@ static int walk_block(struct walk *w, int fd)
             return rc;
         }
         if (number != EIO || fstat(fd, &st) != 0) {
-            return FAIL_ADVISE(w->error, ERR_IO,
-                               CAUSE("cannot read %s: %s", w->file, strerror(number)),
-                               ADVICE("check the disk and the kernel log"));
+            return STORE_FAIL_ERRNO(w->error, ERR_IO, number, "cannot read %s: %s", w->file,
+                                    strerror(number));
         }
         if (w->offset + w->size >= (uint64_t) st.st_size) {
             return OK;
         }
         if (!walk_salvaged(w, walk_corrupt(w, w->size, strerror(EIO)))) {
+            store_advise(w->error, EIO, REMEDY);
             return ERR_CORRUPT;
         }
     }
@@ -529,7 +530,7 @@ void leveldb_path(char ret_file[PATH_SIZE], const char *path, uint64_t number, c
 }
 
 /* The file that CURRENT names: "MANIFEST-" and digits and a newline. */
-static int read_current(const char *path, char ret_file[PATH_SIZE], struct error *error)
+int leveldb_read_current(const char *path, char ret_file[PATH_SIZE], struct error *error)
 {
     char file[PATH_SIZE];
     file_path(file, path, "CURRENT");
@@ -541,8 +542,13 @@ static int read_current(const char *path, char ret_file[PATH_SIZE], struct error
     size_t size = 0;
     if (fd >= 0) {
         const ssize_t got = durable_read(fd, text, sizeof text - 1, 0);
-        size = got < 0 ? 0 : (size_t) got;
+        const int number = errno;
         close(fd);
+        if (got < 0) {
+            return STORE_FAIL_ERRNO(error, store_err_of_read(number), number, "cannot read %s: %s",
+                                    file, strerror(number));
+        }
+        size = (size_t) got;
     }
     size_t prefix = strlen("MANIFEST-");
     size_t digits = size > prefix ? strspn(text + prefix, "0123456789") : 0;
@@ -583,7 +589,7 @@ static int list_logs(const char *path, const struct leveldb_version *v, uint64_t
     }
     size_t count = 0;
     const struct dirent *entry = NULL;
-    while ((entry = readdir(dir)) != NULL && count < FILES_MAX) {
+    for (errno = 0; (entry = readdir(dir)) != NULL && count < FILES_MAX; errno = 0) {
         uint64_t number = 0;
         if (log_file_number(entry->d_name, &number) &&
             (number >= v->log_number || number == v->prev_log_number)) {
@@ -591,7 +597,12 @@ static int list_logs(const char *path, const struct leveldb_version *v, uint64_t
             count++;
         }
     }
+    const int number = entry == NULL ? errno : 0;
     closedir(dir);
+    if (number != 0) {
+        return STORE_FAIL_ERRNO(error, ERR_IO, number, "cannot list %s: %s", path,
+                                strerror(number));
+    }
     qsort(ret_numbers, count, sizeof ret_numbers[0], compare_numbers);
     *ret_count = count;
     return OK;
@@ -664,7 +675,7 @@ int leveldb_version_read(const char *path, const struct leveldb_visitor *visitor
     if (strlen(path) + NAME_SIZE >= PATH_SIZE) {
         return FAIL(error, ERR_IO, "the path %.64s... is too long", path);
     }
-    int rc = read_current(path, v->file, error);
+    int rc = leveldb_read_current(path, v->file, error);
     rc = rc == OK ? walk_file(v->file, v, NULL, error) : rc;
     if (rc == OK && v->known && v->log_number == 0) {
         return STORE_FAIL(error, ERR_CORRUPT,
@@ -694,14 +705,25 @@ static int check_files(const char *path, struct leveldb_version *v, struct error
 int leveldb_look(const char *path, const struct leveldb_visitor *visitor, struct leveldb_version *v,
                  bool *ret_cut, struct error *error)
 {
-    int rc = leveldb_version_read(path, visitor, v, error);
-    /* If the tables of that version and all batches since are there, no row is missing. */
-    *ret_cut =
-        rc == ERR_CORRUPT && v->known && v->log_number > 0 && check_files(path, v, NULL) == OK;
-    if (*ret_cut) {
-        error_clear(error);
+    struct error first = {0};
+    struct error second = {0};
+    error = error != NULL ? error : &first;
+    *ret_cut = false;
+    const int rc = leveldb_version_read(path, visitor, v, error);
+    if (rc == OK) {
+        return v->known ? check_files(path, v, error) : OK;
     }
-    return *ret_cut ? OK : rc == OK && v->known ? check_files(path, v, error) : rc;
+    if (rc != ERR_CORRUPT || error->number != 0 || !v->known || v->log_number == 0) {
+        return rc;
+    }
+    /* If the tables of that version and all batches since are there, no row is missing. */
+    const int files_rc = check_files(path, v, &second);
+    if (files_rc != OK && second.number == 0) {
+        return rc;
+    }
+    *ret_cut = files_rc == OK;
+    *error = second;
+    return files_rc;
 }
 
 /* It needs no sync: until LevelDB has recovered, the next start would cut the file again. */
@@ -712,6 +734,22 @@ static int cut_file(const char *file, uint64_t size, struct error *error)
                                 file, strerror(errno));
     }
     return OK;
+}
+
+/* Each open that fails leaves an empty write-ahead file, and the next one numbers its files after
+ * that. Without those, restarts on a bad disk reuse the same names, and nothing piles up. */
+static void delete_unused_logs(const char *path, const struct leveldb_version *v)
+{
+    char file[PATH_SIZE];
+    uint64_t *numbers = xcalloc(FILES_MAX, sizeof numbers[0]);
+    size_t count = 0;
+    ERR_IGNORE(list_logs(path, v, numbers, &count, NULL)); /* Then they stay. */
+    while (count > 0 && numbers[count - 1] > v->log_number &&
+           logs_are_empty(path, &numbers[count - 1], 1)) {
+        leveldb_path(file, path, numbers[--count], "log");
+        (void) unlink(file); /* The next open tries again. */
+    }
+    free(numbers);
 }
 
 int leveldb_check(const char *path, struct error *error)
@@ -726,6 +764,9 @@ int leveldb_check(const char *path, struct error *error)
         char file[PATH_SIZE];
         leveldb_path(file, path, v.zeroed_logs[i].number, "log");
         rc = cut_file(file, v.zeroed_logs[i].size, error);
+    }
+    if (rc == OK && v.known) {
+        delete_unused_logs(path, &v);
     }
     leveldb_version_release(&v);
     return rc;
@@ -751,24 +792,17 @@ struct leveldb_table *leveldb_version_tables_new(const struct leveldb_version *v
     return tables;
 }
 
-bool leveldb_note_damage(const char *path, struct store *owner, const char *text)
+bool leveldb_find_damage(const char *path, struct error *error)
 {
-    char line[STORE_ERROR_MAX];
     char file[PATH_SIZE];
     struct leveldb_version v;
     uint64_t number;
-    uint64_t offset;
-    bool found = false;
-    ERR_IGNORE(leveldb_version_read(path, NULL, &v, NULL)); /* then fewer tables are looked at */
-    for (size_t cursor = 0; map_next(&v.tables, &cursor, &number, NULL);) {
+    /* After any other error, fewer tables are looked at. */
+    bool found = leveldb_version_read(path, NULL, &v, error) == ERR_CORRUPT && error->number == EIO;
+    for (size_t cursor = 0; !found && map_next(&v.tables, &cursor, &number, NULL);) {
+        error_clear(error);
         leveldb_path(file, path, number, "ldb");
-        if (leveldb_table_find_damage(file, &offset)) {
-            (void) snprintf(line, sizeof line, "%.800s is damaged at offset %" PRIu64 ": %.150s",
-                            file, offset, text);
-            store_base_note(owner, line);
-            found = true;
-            break;
-        }
+        found = leveldb_table_verify(file, error) == ERR_CORRUPT;
     }
     leveldb_version_release(&v);
     return found;
@@ -797,11 +831,15 @@ static int scrub_begin(const struct store_dir *dir, struct leveldb_scrub *pass, 
 {
     struct leveldb_version v;
     ERR_IGNORE(store_dir_visit(dir, visit_uncache, bytes)); /* then the cache is read */
-    errno = 0;
     int rc = leveldb_version_read(store_dir_path(dir), NULL, &v, error);
-    rc = rc == OK && v.known ? leveldb_logs_read(store_dir_path(dir), &v, error) : rc;
-    if (rc != OK && errno != 0) { /* a lack of descriptors or of rights is no damage */
-        rc = errno == EIO || errno == ENOENT ? ERR_CORRUPT : ERR_IO;
+    if (rc == OK && v.known) {
+        rc = leveldb_logs_read(store_dir_path(dir), &v, error);
+        if (rc == ERR_CORRUPT) {
+            error->code = STORE_WRITE_AHEAD_DAMAGED;
+        }
+    }
+    if (rc == ERR_IO) { /* a lack of descriptors or of rights is no damage */
+        rc = store_err_of_read(error->number);
     }
     if (rc == OK) {
         pass->tables = xcalloc(map_size(&v.tables) + 1, sizeof pass->tables[0]);
@@ -819,25 +857,23 @@ static int scrub_table(const char *path, uint64_t number, uint64_t *bytes, struc
     char file[PATH_SIZE];
     struct stat st;
     struct leveldb_version v;
-    uint64_t offset = 0;
+    struct error flaw = {0};
     leveldb_path(file, path, number, "ldb");
-    bool missing = stat(file, &st) != 0;
-    if (missing && errno != ENOENT) {
-        return FAIL(error, ERR_IO, "cannot stat %s: %s", file, strerror(errno));
-    }
-    *bytes += missing ? 0 : (uint64_t) st.st_size;
-    if (!missing && !leveldb_table_find_damage(file, &offset)) {
+    *bytes += stat(file, &st) == 0 ? (uint64_t) st.st_size : 0;
+    const int table_rc = leveldb_table_verify(file, &flaw);
+    if (table_rc == OK) {
         return OK;
     }
-    bool live =
-        leveldb_version_read(path, NULL, &v, NULL) == OK && map_get(&v.tables, number) != NULL;
-    if (live && missing) {
-        (void) misfit(file, "is missing", &v, error);
+    int rc = leveldb_version_read(path, NULL, &v, error);
+    const bool live = rc == OK && map_get(&v.tables, number) != NULL;
+    if (live && table_rc == ERR_NOT_FOUND) {
+        rc = misfit(file, "is missing", &v, error);
     } else if (live) {
-        ERR_IGNORE(leveldb_table_failed(file, offset, ERR_CORRUPT, error));
+        *error = flaw;
+        rc = table_rc;
     }
     leveldb_version_release(&v);
-    return live ? ERR_CORRUPT : OK;
+    return rc;
 }
 
 /* Files come, grow and go meanwhile. What that makes a reader see names a file or an offset that

@@ -120,15 +120,20 @@ void leveldb_path(char ret_file[LEVELDB_PATH_SIZE], const char *path, uint64_t n
  *
  * After a failed write to its MANIFEST, LevelDB may write on behind the torn record, but it deletes
  * no more files. So this cuts a MANIFEST at its first damage if the edits before it lose no row.
- * It also cuts a record that ends in the zeros of a power loss off its file.
+ * It also cuts a record that ends in the zeros of a power loss off its file, and deletes the empty
+ * write-ahead files that failed opens have left.
  * Errors: ERR_CORRUPT, ERR_IO; `error` receives a line with file and offset.
  */
 MUST_USE int leveldb_check(const char *path, struct error *error);
 
 /* LevelDB does not say in which table a checksum differs. This reads the tables at `path`, also of
- * an open database. If one is damaged, store_last_error of the owner gets file, offset and `text`.
- * Returns whether one is. */
-bool leveldb_note_damage(const char *path, struct store *owner, const char *text);
+ * an open database. Returns whether one is damaged, or the MANIFEST is unreadable; `error` then
+ * names the file and the offset. */
+bool leveldb_find_damage(const char *path, struct error *error);
+
+/* Finds the path of the MANIFEST that CURRENT names. Errors: ERR_CORRUPT, ERR_IO. */
+MUST_USE int leveldb_read_current(const char *path, char ret_file[LEVELDB_PATH_SIZE],
+                                  struct error *error);
 
 /* A pass of store_scrub. All zero: at its beginning. */
 struct leveldb_scrub {

@@ -5,49 +5,63 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/store_guard.h"
 
 int leveldb_guard_init(struct leveldb_guard *g, const struct store_dir *dir, struct error *error)
 {
-    g->marker_fd = openat(store_dir_fd(dir), LEVELDB_MARKER, O_RDONLY | O_CLOEXEC);
-    if (g->marker_fd < 0) {
+    if (leveldb_read_current(store_dir_path(dir), g->manifest_path, error) != OK) {
+        return ERR_IO; /* LevelDB has just written it. */
+    }
+    g->manifest_fd = open(g->manifest_path, O_RDONLY | O_CLOEXEC);
+    if (g->manifest_fd < 0) {
         const int number = errno;
-        return STORE_FAIL_ERRNO(error, ERR_IO, number, "cannot open %s/" LEVELDB_MARKER ": %s",
-                                store_dir_path(dir), strerror(number));
+        return STORE_FAIL_ERRNO(error, ERR_IO, number, "cannot open %s: %s", g->manifest_path,
+                                strerror(number));
     }
     g->dir = dir;
-    ERR_IGNORE(fstat(g->marker_fd, &g->marker)); /* Then no path leads to it, which is safe. */
+    ERR_IGNORE(fstat(g->manifest_fd, &g->manifest)); /* Then no path leads to it, which is safe. */
     return OK;
 }
 
 void leveldb_guard_release(struct leveldb_guard *g)
 {
     if (g->dir != NULL) {
-        close(g->marker_fd);
+        close(g->manifest_fd);
     }
 }
 
 /* LevelDB creates and deletes files by their paths, so it would ruin a copy in this place. */
 static bool is_in_place(const struct leveldb_guard *g)
 {
-    char path[LEVELDB_PATH_SIZE];
     struct stat st;
-    (void) snprintf(path, sizeof path, "%s/" LEVELDB_MARKER, store_dir_path(g->dir)); /* It fits. */
-    return stat(path, &st) == 0 && st.st_ino == g->marker.st_ino && st.st_dev == g->marker.st_dev;
+    return stat(g->manifest_path, &st) == 0 && st.st_ino == g->manifest.st_ino &&
+           st.st_dev == g->manifest.st_dev;
+}
+
+/* A copy of CURRENT is as good as the original, provided that it names the same MANIFEST. */
+static bool current_differs(const struct leveldb_guard *g)
+{
+    const struct bytes name = bytes_str(strrchr(g->manifest_path, '/') + 1);
+    uint8_t text[64];
+    const int fd = openat(store_dir_fd(g->dir), LEVELDB_MARKER, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    const ssize_t size = read(fd, text, sizeof text);
+    close(fd);
+    return size > 0 && !bytes_equal(bytes_of(text, (size_t) size - 1), name);
 }
 
 /* Some file systems count no links. */
 static bool is_unlinked(const struct leveldb_guard *g)
 {
     struct stat st;
-    return g->marker.st_nlink > 0 && fstat(g->marker_fd, &st) == 0 && st.st_nlink == 0;
+    return g->manifest.st_nlink > 0 && fstat(g->manifest_fd, &st) == 0 && st.st_nlink == 0;
 }
 
 struct census {
@@ -99,8 +113,15 @@ static int find_lost_table(const struct store_dir *dir, struct error *error)
 int leveldb_guard_look(const struct leveldb_guard *g, uint64_t tables, enum leveldb_wal *ret_wal,
                        struct error *error)
 {
-    if (is_unlinked(g) || store_file_lost(g->dir, LEVELDB_MARKER)) {
+    if (store_file_lost(g->dir, LEVELDB_MARKER)) {
         return store_fail_lost(g->dir, LEVELDB_MARKER, error);
+    }
+    if (is_unlinked(g)) {
+        return store_fail_lost(g->dir, "MANIFEST-*", error);
+    }
+    if (current_differs(g)) {
+        return FAIL(error, ERR_CORRUPT, "%s/" LEVELDB_MARKER " is damaged: it does not name %s",
+                    store_dir_path(g->dir), g->manifest_path);
     }
     struct census c = {.dir = g->dir};
     if (store_dir_visit(g->dir, count_file, &c) != 0 || !is_in_place(g)) {

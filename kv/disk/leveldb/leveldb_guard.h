@@ -6,12 +6,15 @@
 
 #include <sys/stat.h>
 
+#include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/store_dir.h"
 
 struct leveldb_guard {
     const struct store_dir *dir; /* This is NULL until leveldb_guard_init succeeds. */
-    int marker_fd;               /* CURRENT stays open, so that no copy gets its inode number. */
-    struct stat marker;
+    /* LevelDB writes to one MANIFEST until it closes, so that file identifies the database. */
+    char manifest_path[LEVELDB_PATH_SIZE];
+    int manifest_fd; /* The file stays open, so that no copy gets its inode number. */
+    struct stat manifest;
 };
 
 /* What the newest write-ahead file looks like. */

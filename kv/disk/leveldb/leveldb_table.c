@@ -86,14 +86,25 @@ int leveldb_key_compare(struct bytes a, struct bytes b)
 /* ---- files and blocks ---- */
 
 /* The bytes are within the file's size. A sector that the disk cannot read is damage. */
-static int read_at(const struct leveldb_file *f, uint64_t offset, size_t size, uint8_t *ret_bytes)
+static int read_at(struct leveldb_file *f, uint64_t offset, size_t size, uint8_t *ret_bytes)
 {
     if (f->image != NULL) {
         memcpy(ret_bytes, f->image + offset, size);
         return OK;
     }
-    ssize_t got = durable_read(f->fd, ret_bytes, size, offset);
-    return got == (ssize_t) size ? OK : got >= 0 || errno == EIO ? ERR_CORRUPT : ERR_IO;
+    f->number = 0;
+    for (size_t done = 0; done < size;) {
+        const ssize_t got = durable_read(f->fd, ret_bytes + done, size - done, offset + done);
+        if (got < 0) {
+            f->number = errno;
+            return store_err_of_read(errno);
+        }
+        if (got == 0) {
+            return ERR_CORRUPT;
+        }
+        done += (size_t) got;
+    }
+    return OK;
 }
 
 static struct leveldb_handle read_handle(struct reader *r)
@@ -123,6 +134,7 @@ int leveldb_file_open(struct leveldb_file *f, const char *file)
     struct stat st;
     *f = (struct leveldb_file){.fd = open(file, O_RDONLY | O_CLOEXEC)};
     if (f->fd < 0 || fstat(f->fd, &st) != 0) {
+        f->number = errno;
         return errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
     }
     f->size = (uint64_t) st.st_size;
@@ -138,12 +150,16 @@ void leveldb_file_close(struct leveldb_file *f)
     *f = (struct leveldb_file){.fd = -1};
 }
 
-int leveldb_table_failed(const char *file, uint64_t offset, int rc, struct error *error)
+int leveldb_table_failed(const char *file, const struct leveldb_file *f, int rc,
+                         struct error *error)
 {
     if (rc == ERR_CORRUPT) {
-        error_add(error, rc, "%s is damaged at offset %" PRIu64, file, offset);
+        error_add(error, rc, "%s is damaged at offset %" PRIu64, file, f->damage);
     } else {
-        error_add(error, rc, "cannot read %s: %s", file, strerror(rc == ERR_IO ? errno : ENOENT));
+        error_add(error, rc, "cannot read %s", file);
+    }
+    if (f->number != 0) {
+        store_advise(error_add(error, rc, ": %s", strerror(f->number)), f->number, NULL);
     }
     return rc == ERR_IO ? ERR_IO : ERR_CORRUPT;
 }
@@ -323,14 +339,21 @@ static bool blocks_sound(struct leveldb_file *f, struct leveldb_handle handle)
     return rc == OK;
 }
 
-bool leveldb_table_find_damage(const char *file, uint64_t *ret_offset)
+int leveldb_table_verify(const char *file, struct error *error)
 {
     struct leveldb_file f = {.fd = -1};
+    int rc = OK;
     f.image = load(file, UINT64_MAX, &f.size);
-    bool damaged = f.image == NULL ? errno == EIO
-                                   : read_footer(&f) != OK || !blocks_sound(&f, f.meta_index) ||
-                                         !blocks_sound(&f, f.index);
-    *ret_offset = f.damage;
+    if (f.image == NULL) {
+        f.number = errno;
+        rc = errno_is_missing(errno) ? ERR_NOT_FOUND : store_err_of_read(errno);
+    } else if (read_footer(&f) != OK || !blocks_sound(&f, f.meta_index) ||
+               !blocks_sound(&f, f.index)) {
+        rc = ERR_CORRUPT;
+    }
+    if (rc != OK) {
+        ERR_IGNORE(leveldb_table_failed(file, &f, rc, error)); /* `rc` says more. */
+    }
     leveldb_file_close(&f);
-    return damaged;
+    return rc;
 }

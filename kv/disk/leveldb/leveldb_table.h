@@ -51,6 +51,7 @@ struct leveldb_file {
     struct leveldb_handle meta_index;
     struct leveldb_handle index;
     uint64_t damage; /* the offset that the last ERR_CORRUPT means */
+    int number;      /* The last open or read has failed with this errno, unless it is 0. */
 };
 
 /* A block, and a row in it. */
@@ -86,7 +87,8 @@ void leveldb_file_close(struct leveldb_file *f); /* again is legal */
 
 /* Puts an error of a table into words, with the offset of the damage. Returns ERR_CORRUPT, also for
  * a table that is missing, or ERR_IO. */
-MUST_USE int leveldb_table_failed(const char *file, uint64_t offset, int rc, struct error *error);
+MUST_USE int leveldb_table_failed(const char *file, const struct leveldb_file *f, int rc,
+                                  struct error *error);
 
 void leveldb_block_init(struct leveldb_block *b);
 void leveldb_block_release(struct leveldb_block *b);
@@ -123,8 +125,8 @@ static inline uint32_t leveldb_crc_mask(uint32_t crc)
  * A file that cannot be read is left for the next reader to report. */
 const char *leveldb_table_flaw(const char *file, const struct leveldb_table *table);
 
-/* Reads the whole file, and says whether and where a block or the footer is damaged. If the disk
- * cannot read it, the offset is 0. */
-bool leveldb_table_find_damage(const char *file, uint64_t *ret_offset);
+/* Reads the whole file, and checks its blocks and its footer. If the disk cannot read it, the
+ * damage is said to be at offset 0. Errors: ERR_CORRUPT, ERR_NOT_FOUND, ERR_IO. */
+MUST_USE int leveldb_table_verify(const char *file, struct error *error);
 
 #endif

@@ -262,21 +262,23 @@ static int ledger_read(struct store_series *s, const char *path)
     return r.failed ? ERR_CORRUPT : OK;
 }
 
-static bool has_rows(const char *path, struct store_options options)
+/* Notes rows in a series that should have none. Damage there is no error. Errors: ERR_IO. */
+static int find_leftovers(struct store_series *s, const char *path, struct store_options options,
+                          struct error *error)
 {
     struct store *part = NULL;
     struct store_iter *it = NULL;
-    bool found = false;
+    struct error failure = {0};
     options.create = false;
     options.salvage.damage = NULL;
-    if (store_leveldb_ops.open(path, &options, &part, NULL) == OK &&
-        store_iter_new(part, &it) == OK) {
+    const int rc = store_leveldb_ops.open(path, &options, &part, &failure);
+    if (rc == OK && store_iter_new(part, &it) == OK) {
         store_iter_seek(it, bytes_str(""));
-        found = store_iter_valid(it);
+        s->base.leftovers = s->base.leftovers || store_iter_valid(it);
     }
     store_iter_free(it);
     store_close(part);
-    return found;
+    return rc == ERR_IO ? STORE_FAIL_ERRNO(error, rc, failure.number, "%s", failure.cause) : OK;
 }
 
 /* While no row of it counts, a crash may have left anything of its creation. */
@@ -287,7 +289,9 @@ static int series_open(struct store_series *s, const char *path, struct store_op
     options.create = bytes_equal(buf_bytes(&s->begin), buf_bytes(&s->end));
     options.initial = NULL;
     if (options.create && options.read_only) {
-        s->base.leftovers = s->base.leftovers || has_rows(inner.text, options);
+        if (find_leftovers(s, inner.text, options, error) != OK) {
+            return ERR_IO;
+        }
         options.read_only = false;
         return store_memory_ops.open(inner.text, &options, &s->parts[SERIES], error);
     }

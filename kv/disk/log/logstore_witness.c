@@ -76,6 +76,9 @@ int logstore_witness(struct logstore *s, const char *path, const struct node_key
     s->witness = xstrdup(path);
     const ssize_t size = durable_read(s->witness_fd, bytes, sizeof bytes, 0);
     s->witness_unreadable = size < 0 && errno == EIO;
+    if (size < 0 && !s->witness_unreadable) {
+        return STORE_FAIL_ERRNO(error, ERR_IO, errno, "cannot read %s: %s", path, strerror(errno));
+    }
     if (size != sizeof bytes ||
         enc_get_u32(bytes) != crc32c(s->witness_seed, bytes + 4, sizeof bytes - 4)) {
         return OK;

@@ -46,6 +46,7 @@ struct segments_window {
     uint64_t from;
     uint64_t to;
     bool unreadable; /* The window is one block that the disk cannot read, and has no data. */
+    uint64_t last_unreadable; /* The position of the last sector that could not be read, or 0. */
 };
 
 struct segments_options {

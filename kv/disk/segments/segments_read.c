@@ -34,6 +34,7 @@ struct sector {
 static const char missing[] = "is missing";
 static const char misplaced[] = "belongs elsewhere";
 static const char lost[] = "has lost what was written to it";
+static const char unreadable[] = "cannot be read (Input/output error)";
 
 static int damaged(const struct segments *g, uint64_t position, const char *flaw)
 {
@@ -42,7 +43,7 @@ static int damaged(const struct segments *g, uint64_t position, const char *flaw
     segment_name(position / g->file_sectors, name);
     (void) snprintf(line, sizeof line, "%s is damaged: the sector at offset %" PRIu64 " %s", name,
                     position % g->file_sectors * SECTOR_SIZE, flaw);
-    store_base_note(g->owner, line);
+    store_base_note_errno(g->owner, flaw == unreadable ? EIO : 0, line);
     return ERR_CORRUPT;
 }
 
@@ -71,6 +72,7 @@ static int window_move(const struct segments *g, struct segments_window *w, uint
     w->unreadable = fd >= 0 && size < 0 && errno == EIO;
     if (w->unreadable) {
         size = BLOCK_SIZE;
+        w->last_unreadable = position;
     }
     int rc = size < 0 && errno != ENOENT ? segment_failed(g, "read", file) : OK;
     if (fd >= 0) {
@@ -86,8 +88,7 @@ static int sector_get(const struct segments *g, struct segments_window *w, uint6
                       uint64_t to, struct sector *ret_sector)
 {
     int rc = position >= w->from && position < w->to ? OK : window_move(g, w, position, to);
-    *ret_sector =
-        (struct sector) {.flaw = w->unreadable ? "cannot be read (Input/output error)" : missing};
+    *ret_sector = (struct sector) {.flaw = w->unreadable ? unreadable : missing};
     if (rc != OK || w->unreadable || position >= w->to) {
         return rc;
     }
@@ -149,7 +150,7 @@ static int scrub_sectors(struct segments *view, uint64_t from, uint64_t to)
             rc = damaged(view, position, lost);
         }
     }
-    rc = rc == ERR_IO && (errno == EIO || errno == ENOENT) ? ERR_CORRUPT : rc;
+    rc = rc == ERR_IO ? store_err_of_read(store_last_errno(view->owner)) : rc;
     segments_window_release(&w);
     return rc;
 }
@@ -178,6 +179,7 @@ static int scrub_piece(struct segments *g, bool appends_wait, uint64_t *bytes, s
         g->scrub_at = to;
     } else {
         error_add(error, rc, "%s: %s", store_dir_path(g->dir), store_last_error(&notes));
+        store_advise(error, store_last_errno(&notes), NULL);
     }
     store_base_release(&notes);
     return rc;
@@ -393,13 +395,17 @@ int segments_scan(struct segments *g, const struct segments_options *options)
         g->end++;
         rc = OK;
     }
+    const uint64_t last_unreadable = w.last_unreadable;
     if (area != MAP_FAILED) {
         munmap(area, HUGE_AREA);
     } else {
         segments_window_release(&w);
     }
     if (rc == OK && g->kept < begin) {
-        return damaged(g, g->kept > 0 ? g->kept : begin, "is missing");
+        rc = damaged(g, g->kept > 0 ? g->kept : begin, "is missing");
+    }
+    if (rc == ERR_CORRUPT && last_unreadable != 0) {
+        return damaged(g, last_unreadable, unreadable); /* All other flaws may stem from this. */
     }
     return rc;
 }

@@ -295,7 +295,9 @@ static int read_span(struct value_reader *r, struct span span, const uint8_t **r
             return damaged(r, at, "the file is truncated", error);
         }
         if (got < 0 && errno == EIO) {
-            return damaged(r, at, strerror(errno), error);
+            const int rc = damaged(r, at, strerror(EIO), error);
+            store_advise(error, EIO, store_remedy(rc));
+            return rc;
         }
         if (got < 0) {
             return call_failed(r->dir, r->file, "read", error);

@@ -28,7 +28,7 @@ struct fetch {
 };
 
 /* Who has made the state machine ask for rows. WANTED_UNREADABLE means that applying waits for rows
- * that will never come, so reads go on without it. */
+ * that may never come, so reads go on without it. */
 enum wanted_by { WANTED_NONE, WANTED_APPLY, WANTED_READ, WANTED_UNREADABLE };
 
 struct row_fetcher {

@@ -22,11 +22,12 @@ struct disk_monitor {
 
     struct disk_status status;
     struct read_progress reads; /* See replica_reads_measured. */
-    uint64_t lag_us;    /* how long the slower of this node's disks takes */
-    bool suspect;       /* a job was already too old in the last round of gossip */
-    uint8_t damage;     /* bits of enum disk_damage */
-    uint64_t damage_us; /* when `damage` last changed */
-    bool load_lost;     /* A load from the deleted log will never end. */
+    uint64_t lag_us;            /* how long the slower of this node's disks takes */
+    bool suspect;               /* a job was already too old in the last round of gossip */
+    uint8_t damage;             /* bits of enum disk_damage */
+    uint64_t damage_us;         /* when `damage` last changed */
+    bool load_lost;             /* A load from the deleted log will never end. */
+    bool flush_failed;          /* This blocks the node until its run ends. */
 };
 
 /* Updates `status` and context.degraded, and fails the open calls when the node begins to refuse.

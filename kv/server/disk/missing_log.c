@@ -35,7 +35,7 @@ void missing_log_begin(struct missing_log *m, uint64_t now_us)
 
 bool missing_log_check_due(const struct missing_log *m, uint64_t now_us)
 {
-    return m->since_us != 0 && now_us >= m->check_due_us;
+    return now_us >= m->check_due_us;
 }
 
 bool missing_log_awaited(const struct missing_log *m, uint64_t now_us)
@@ -48,9 +48,10 @@ static void refuse(struct missing_log *m, const struct log_look *look)
     const struct bytes cause = bytes_str(look->error.cause);
     const uint32_t refusal = crc32c(0, cause.data, cause.size);
     if (refusal != m->refusal) {
-        DIAG_WARN("%s/log is there again, but this node keeps refusing writes: %s; do not restart "
+        DIAG_WARN("%s%s again, but this node keeps refusing writes: %s; do not restart "
                   "it before you have a backup, because a start may take an old copy for its data",
-                  look->log.dir, look->error.cause);
+                  look->log.dir, m->since_us != 0 ? "/log is there" : " can be read",
+                  look->error.cause);
     }
     m->refusal = refusal;
     m->check_due_us = server_now_us() + CHECK_PAUSE_FACTOR * look->took_us;
@@ -71,8 +72,9 @@ void missing_log_looked(struct missing_log *m, struct server_context *context,
     } else if (look->checked && look->err != OK) {
         refuse(m, look);
     } else if (look->checked && context->error.code == OK) {
-        DIAG_INFO("%s/log is back with all of its writes, so this node opens it again", dir);
-        server_fail(context, ERR_CLOSED, "%s/log is back", dir);
+        DIAG_INFO("%s%s is back with all of its writes, so this node opens it again", dir,
+                  m->since_us != 0 ? "/log" : "");
+        server_fail(context, ERR_CLOSED, "%s is back", dir);
         m->returned = true;
     }
 }

@@ -4,6 +4,7 @@
  * A folder that is shared with a host may vanish for a moment, for example during a rename there.
  * The node refuses writes meanwhile. Once returned_log_check accepts the files, it ends its run and
  * opens them again, because it has dropped writes, and a store whose write has failed is finished.
+ * A node whose flush has failed over a passing read error takes the same way.
  */
 #ifndef SYNOD_KV_SERVER_DISK_MISSING_LOG_H
 #define SYNOD_KV_SERVER_DISK_MISSING_LOG_H
@@ -39,7 +40,7 @@ void log_look_run(struct log_look *look);
 /* Notes that the log is missing, unless that is known. */
 void missing_log_begin(struct missing_log *m, uint64_t now_us);
 
-/* Whether the next look should check a log that has come back. */
+/* Whether the next look may check files that have come back. */
 bool missing_log_check_due(const struct missing_log *m, uint64_t now_us);
 
 /* Whether the log may still come back, so that the node should neither heal nor exit yet. */

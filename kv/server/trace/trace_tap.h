@@ -19,7 +19,7 @@ struct trace_tap {
     uint64_t until_us;              /* The recording ends then, unless it is read again. */
 };
 
-/* Opens the trace file, if the options name one. Errors: ERR_IO. */
+/* Opens the trace file, if the options name one. Errors: ERR_INVALID. */
 MUST_USE int trace_tap_open(struct trace_tap *t, struct server_context *context,
                             struct error *error);
 
