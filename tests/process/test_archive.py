@@ -571,6 +571,29 @@ def test_rotate_keeps_the_archive_of_another_history_and_starts_a_new_one(event)
         assert old.name in a.log()
         assert state_at(str(old)) == before
         assert state_at(a.data_dir) == observe(c[1])
+        assert a.listed()["earlier"] == [old.name]
+        copied = shutil.copytree(a.data_dir, c.dir + "/copy")
+        assert old.name in synod("archive", "list", copied).stdout.decode()
+        for code, flags in (LOCAL, ["--time", "@1"]), (OK, []):
+            result = synod("snapshot", "restore", copied, "--data-dir", c.dir + "/restored", *flags)
+            assert result.returncode == code, result
+            assert old.name in result.stderr.decode()
+        shutil.rmtree(old)
+        a.start()
+        a.catch_up()
+        assert a.listed()["earlier"] == []
+
+
+def test_an_archive_without_files_names_only_its_own_predecessors(tmp_path):
+    names = ["a*-until-20260102T000000Z", "a*-until-20260101T000000Z"]
+    for name in "a*", *names, "ab-until-20260103T000000Z", "a*-until-later":
+        (tmp_path / name).mkdir()
+    (tmp_path / "copy").mkdir()
+    (tmp_path / "copy/synod-earlier").write_text("\r\n".join(["\x1b" + names[0], "x" * 300 + names[0], *names]))
+    for folder in "a*/", "copy":
+        result = synod("archive", "list", f"{tmp_path}/{folder}")
+        assert result.returncode == LOCAL
+        assert result.stderr.decode().split('"')[1::2] == names
 
 
 def test_a_rollback_that_ends_in_the_same_entry_is_noticed():
@@ -607,6 +630,7 @@ def test_a_full_archive_starts_over_once_it_has_expired():
         data_dir = c[1].data_dir
         with Disk(c, 1, "4m") as disk:
             c[1].data_dir, a.data_dir = data_dir, disk.path + "/archive"
+            os.mkdir(a.data_dir + "-until-20260101T000000Z")
             c.start()
             a.start()
             for _ in range(5):
@@ -614,6 +638,7 @@ def test_a_full_archive_starts_over_once_it_has_expired():
                 last = put(c[1], "k", "x" * 900000)
             call(c[1], "kv/compaction", revision=last, physical=True)
             a.says("No space left")
+            a.says("if space is short: archive-until-20260101T000000Z")
             a.stop()
             assert a.ranges() == [(1, last - 1, "newest")]
             a.flags[1] = "1s"

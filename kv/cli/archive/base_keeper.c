@@ -13,6 +13,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "kv/cli/archive/cli_archive.h"
+#include "kv/offline/archive/rotated.h"
 #include "kv/server/server.h"
 
 enum {
@@ -37,15 +38,18 @@ static void drop_staged(const struct base_keeper *k)
     }
 }
 
-static void save_failed(struct base_keeper *k, const char *cause)
+static void save_failed(struct base_keeper *k, int err, const char *cause)
 {
+    struct error error = {0};
+    rotated_advise(k->writer->archive.dir, error_add(&error, err, "%s", cause));
     k->pause_ms = u64_min(u64_max(2 * k->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
     k->save_at_ms = cli_now_ms() + k->pause_ms;
     k->stage = KEEPER_IDLE;
     k->failures++;
     archive_writer_sweep(k->writer);
     drop_staged(k);
-    DIAG_WARN("no base was added: %s; retrying in %.1f s", cause, (double) k->pause_ms / 1000);
+    DIAG_WARN("no base was added: %s; retrying in %.1f s", error_line(&error).text,
+              (double) k->pause_ms / 1000);
 }
 
 static void check_ended(struct base_keeper *k, bool sound)
@@ -113,7 +117,8 @@ static void child_ended(struct base_keeper *k, int code)
         k->stage = KEEPER_SAVED;
         k->saved_ms = cli_now_ms();
     } else if (k->stage == KEEPER_SAVING) {
-        save_failed(k, "'synod snapshot save' failed");
+        /* The exit code does not tell a full disk from other trouble with the file. */
+        save_failed(k, code == CLI_LOCAL ? ERR_NO_SPACE : ERR_IO, "'synod snapshot save' failed");
     }
 }
 
@@ -262,11 +267,13 @@ static void save(struct base_keeper *k, bool staging)
     k->staging = staging;
     archive_writer_sweep(k->writer);
     if (staging && !fits_temporary_dir(k, k->writer->base_size)) {
-        save_failed(k, "there is no room to stage one; set TMPDIR to a directory on another disk");
+        save_failed(k, ERR_NO_SPACE,
+                    "there is no room to stage one; set TMPDIR to a directory on another disk");
         return;
     }
     if (!staging && node_dir_free(k->writer->archive.dir) < k->writer->base_size) {
-        save_failed(k, "the disk has no space for one; free space there, or lower --keep");
+        save_failed(k, ERR_NO_SPACE,
+                    "the disk has no space for one; free space there, or lower --keep");
         return;
     }
     k->stage = KEEPER_SAVING;
@@ -276,6 +283,7 @@ static void save(struct base_keeper *k, bool staging)
 static void add_base(struct base_keeper *k)
 {
     struct error error = {0};
+    rotated_record(k->writer->archive.dir); /* The disk may have been full at the start. */
     k->staged.history = k->follower->history;
     if (k->staging) {
         DIAG_WARN("the archive has not advanced for the whole of --keep; starting over "
@@ -301,7 +309,7 @@ static void add_base(struct base_keeper *k)
         /* An archiver that cannot keep up must not make the cluster send snapshots all the time. */
         k->save_at_ms = cli_now_ms() + (k->saved_ms - k->began_ms);
     } else if (err != ERR_AGAIN || k->staging) {
-        save_failed(k, error_line(&error).text);
+        save_failed(k, err, error_line(&error).text);
     }
 }
 
@@ -349,7 +357,7 @@ static void settle_download(struct base_keeper *k)
         drop_staged(k);
     } else if (!k->staging && !k->writer->resumed) {
         /* The log may need the file's space, or a pruning, before it can reach the base. */
-        save_failed(k, "the log cannot be written");
+        save_failed(k, ERR_IO, "the log cannot be written");
     } else if (k->staging ? f->accepted_ms >= k->saved_ms && f->poll.call == 0
                           : k->writer->placed && f->current_ms >= k->saved_ms) {
         add_base(k);

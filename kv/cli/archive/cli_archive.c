@@ -10,7 +10,9 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "base/text/parse_time.h"
+#include "base/text/shell.h"
 #include "kv/offline/archive/proof.h"
+#include "kv/offline/archive/rotated.h"
 #include "kv/offline/etcd/etcd_file.h"
 
 static struct archive_target target_of(const struct cli_value *id)
@@ -62,11 +64,22 @@ static void show_replay(void *ctx, const struct progress *p)
              100 * p->done / u64_max(p->total, p->done));
 }
 
+static void note_earlier(const struct cli *cli, const char *dir)
+{
+    const struct rotated earlier = rotated_find(dir);
+    for (uint32_t i = 0; i < earlier.count; i++) {
+        cli_note("synod %s: warning: the data of an earlier cluster is in another archive, %s, "
+                 "beside the archiver's directory",
+                 cli->command->name, shell_word(earlier.names[i]).text);
+    }
+}
+
 int cli_past_open(struct cli *cli, const char *path, struct archive_target target,
                   struct past **ret_past)
 {
     const struct past_options options = {path, cli_temporary_dir(cli), target, {show_replay, cli}};
     const char *command = cli->command->name;
+    note_earlier(cli, path);
     if (past_open(&options, ret_past, &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
@@ -179,6 +192,12 @@ static void print_json(struct cli *cli, const struct survey *s, const struct arc
         json_u64(&j, NULL, s->files.archives[i].id);
     }
     json_end_array(&j);
+    const struct rotated earlier = rotated_find(s->archive.dir);
+    json_begin_array(&j, "earlier");
+    for (uint32_t i = 0; i < earlier.count; i++) {
+        json_text(&j, NULL, bytes_str(earlier.names[i]));
+    }
+    json_end_array(&j);
     json_bool(&j, "verified", matched != NULL);
     json_begin_array(&j, "problems");
     for (uint32_t i = 0; i < u64_min(s->problems_count, SURVEY_PROBLEMS_MAX); i++) {
@@ -219,6 +238,11 @@ static void print_text(struct cli *cli, const struct survey *s, const struct arc
                       archive_time(other->base.time_us).text, other->id);
         }
     }
+    const struct rotated earlier = rotated_find(s->archive.dir);
+    for (uint32_t i = 0; i < earlier.count; i++) {
+        cli_print(cli, "earlier   %s, beside the archiver's directory\n",
+                  shell_word(earlier.names[i]).text);
+    }
 }
 
 enum { LIST_VERIFY, LIST_ID, LIST_WRITE_OUT };
@@ -247,6 +271,8 @@ static int run_list(struct cli *cli, const struct cli_args *args)
         (v[LIST_WRITE_OUT].number == 1 ? print_json : print_text)(cli, &s,
                                                                   proven ? &matched : NULL);
         cli_flush(cli);
+    } else {
+        note_earlier(cli, dir);
     }
     int code = err == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
     if (code == CLI_OK && s.problems_count > 0) {

@@ -17,6 +17,7 @@
 #include "base/text/text.h"
 #include "kv/cli/archive/base_keeper.h"
 #include "kv/cli/archive/cli_archive.h"
+#include "kv/offline/archive/rotated.h"
 #include "kv/server/server.h"
 #include "net/http/text_server.h"
 #include "net/metrics.h"
@@ -140,6 +141,7 @@ static int start(struct archiver *a, const char *dir, const struct cli_value *me
     }
     node_ring_recall(&a->ring, dir);
     archive_writer_sweep(&a->writer);
+    rotated_record(dir);
     err = archive_writer_resume(&a->writer, &cli->failure);
     if (err != OK && err != ERR_NO_SPACE) {
         return cli_fail_error(cli, CLI_LOCAL);
@@ -186,7 +188,7 @@ static int rotate(struct cli *cli, const char *dir, const char **ret_next)
     struct tm utc;
     char stamp[32];
     (void) strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc)); /* it fits */
-    const char *old = cli_format(cli, "%s-until-%s", path, stamp);
+    const char *old = cli_format(cli, "%s" ROTATED_INFIX "%s", path, stamp);
     if (!durable_rename(path, old)) {
         DIAG_WARN("cannot rename %s to %s: %s", path, old, strerror(errno));
         return cli_fail_error(cli, CLI_LOCAL);

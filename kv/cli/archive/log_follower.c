@@ -7,6 +7,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "kv/offline/archive/rotated.h"
 #include "kv/offline/archive/time_map.h"
 #include "kv/server/server.h"
 #include "net/http/grpc.h"
@@ -61,8 +62,9 @@ static void note_failure(struct log_follower *f, const char *where, const char *
 }
 
 /* The cluster keeps its log for a while, so an operator who frees space in time loses nothing. */
-static void disk_failed(struct log_follower *f, const struct error *error)
+static void disk_failed(struct log_follower *f, struct error *error)
 {
+    rotated_advise(f->writer->archive.dir, error);
     note_failure(f, "the archive is falling behind", error_line(error).text);
     f->disk_full = error->code == ERR_NO_SPACE;
     f->due_ms = cli_now_ms() + DISK_PAUSE_MS;
