@@ -23,6 +23,7 @@ TXN, WATCH = "/etcdserverpb.KV/Txn", "/etcdserverpb.Watch/Watch"
 LIST_KEYS, PAGE_KEYS = 5_000, 500
 TXN_BYTES = 50_000  # A request has to fit the first window of HTTP/2.
 FILL_CLIENTS = 16
+PAGED_KEYS, SCATTER_EVERY, TXN_PUTS = 450_000, 30, 100
 RESUMED_WATCHES, RESUME_PUTS, RESUME_BYTES, RESUME_PARTS = 100, 20_000, 4_000, 10
 LAST_VALUE = b"this is the last event"
 
@@ -124,6 +125,23 @@ def paged_list(cluster: System, nodes: list[Node], keys: int, value_bytes: int) 
                     limit, end = min(PAGE_KEYS, keys - at), at - at % LIST_KEYS + LIST_KEYS
                     page = reader.call(RANGE, field(1, key(at)) + field(2, key(end)) + field(3, limit))
                     assert sum(map(len, page)) > limit * value_bytes, "a page is incomplete"
+    return run
+
+
+def scatter_keys(node: Node, keys: int) -> None:
+    """Creates new keys all over the range of the first keys."""
+    puts = [field(2, field(2, field(1, key(number) + b"new"))) for number in range(0, keys, SCATTER_EVERY)]
+    for at in range(0, len(puts), TXN_PUTS):
+        assert ask(node, TXN, b"".join(puts[at : at + TXN_PUTS])), "a transaction has failed"
+
+
+def paged_keys(cluster: System, keys: int, revision: int) -> Figures:
+    """Lists the first keys as one range, in pages at this revision. Values would hide the cost of the counts."""
+    rest = field(2, key(keys)) + field(3, PAGE_KEYS) + field(4, revision) + field(8, 1)
+    with contextlib.closing(Reader(cluster[1])) as reader, measured(cluster, keys, len(key(0))) as run:
+        for at in range(0, keys, PAGE_KEYS):
+            page = reader.call(RANGE, field(1, key(at)) + rest)
+            assert sum(map(len, page)) > min(PAGE_KEYS, keys - at) * len(key(0)), "a page is incomplete"
     return run
 
 

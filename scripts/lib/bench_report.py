@@ -65,6 +65,7 @@ ROWS = (
     Row("... CPU per object, beyond the value cache", "lists: large list", CPU, FIRST),
     Row("... listed per second in one response, beyond the cache", "lists: one response", RATE, FIRST),
     Row("... keys of an old revision, listed per second", "lists: old keys", RATE, FIRST, 0.8, 1),
+    Row("CPU per key of a paged list after new keys, against none", "pages", CPU, "pages, unchanged", 1.5, 1.5),
     Row("objects of 12 kB: puts per second, 16 / 128", "objects: put", RATE, FIRST, 2.2, 3),
     Row("... CPU per put", "objects: put", CPU, FIRST, 0.4, 0.33),
     Row("... bytes that a node writes for each byte", "objects: put", WRITTEN, FIRST),
