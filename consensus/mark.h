@@ -236,7 +236,9 @@
     X(MEMORY_STATE_UNLOADED, "memory_state_unloaded", MARK_ANY)                                    \
     X(MEMORY_STATE_RELOADED, "memory_state_reloaded", MARK_ANY)                                    \
     /* A watcher skips revisions that have not changed its keys. */                                \
-    X(WATCH_LEAPS, "watch_leaps", MARK_ANY)
+    X(WATCH_LEAPS, "watch_leaps", MARK_ANY)                                                        \
+    /* Entries for a peer cannot be read, so the node offers a snapshot. */                        \
+    X(SNAPSHOT_FOR_FAILED_LOAD, "snapshot_for_failed_load", MARK_ANY)
 /* clang-format on */
 
 enum mark {

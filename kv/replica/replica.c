@@ -227,7 +227,7 @@ static void modules_connect(struct replica *r)
                                      USES(calls), USES(reads),   USES(leadership)};
     r->gossip = (struct gossip) {USES(ctx),     USES(members), USES(mailbox), USES(check),
                                  USES(flusher), USES(disk),    USES(space),   USES(leadership),
-                                 USES(verifier), USES(meter),   USES(review)};
+                                 USES(verifier), USES(meter),   USES(review), USES(sender)};
     r->handshake =
         (struct handshake) {USES(ctx), USES(formation), USES(members), USES(check), USES(reconfig)};
 }
@@ -559,6 +559,10 @@ int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entr
     } else if (r->disk.status.log_deleted) {
         disk_monitor_load_lost(&r->disk); /* This process may hold the last copy, so it goes on. */
         err = OK;
+    } else if (load_id % 2 == 0) {
+        snapshot_sender_load_failed(&r->sender, load_id / 2);
+        consensus_loaded(r->ctx.consensus, load_id / 2, ERR_COMPACTED, NULL, 0);
+        err = OK;
     }
     entry_list_release(entries);
     return fail_on(r, err);
@@ -697,6 +701,7 @@ static void collect(struct replica *r)
     }
     for (uint32_t i = 0; i < ready.loads_count; i++) {
         struct load load = ready.loads[i];
+        snapshot_sender_load_began(&r->sender, load);
         load.id *= 2; /* see enum load_id */
         output_add_load(&r->output, load);
     }

@@ -329,8 +329,8 @@ struct stages replica_cancel(struct replica *r, uint64_t call);
 
 /* Completions. */
 void replica_log_stored(struct replica *r, uint64_t write_id); /* this and all before are durable */
-/* Empties `entries`. Errors: fatal ones of the store, unless the load was for clients, whose calls
- * fail instead, or follows replica_log_deleted; ERR_CORRUPT (an entry to apply is gone). */
+/* Empties `entries`. Errors: fatal ones of the store, unless the load was for clients or for a
+ * peer, or follows replica_log_deleted; ERR_CORRUPT (an entry to apply is gone). */
 MUST_USE int replica_log_loaded(struct replica *r, uint64_t load_id, int err,
                                 struct entry_list *entries);
 void replica_log_trimmed(struct replica *r, struct log_pos pos);

@@ -124,6 +124,7 @@ struct sim_rot {
     bool verified;  /* A scrub has found the state sound at some time. */
     bool rebuilds;  /* The next start sets the state aside. */
     bool stateless; /* The node has given up its state, and no snapshot has come yet. */
+    uint64_t entry; /* The index of a log entry that cannot be read for peers, or 0. */
 
     /* The remaining fields end with the process. */
     bool found;
@@ -420,6 +421,8 @@ void sim_read(struct world *w, uint32_t stream, uint64_t responses);
 
 /* Draws whether a fetch or a flush meets the node's damage, and tells the replica if it does. */
 bool sim_rot_fails_job(struct sim *sim, struct node *n, uint32_t one_in);
+/* Returns whether a load for a peer meets damage in the log. */
+bool sim_rot_fails_load(struct sim *sim, struct node *n, const struct load *load);
 /* A flush has met a flipped bit that the start did not notice. This enters the node. */
 void sim_rot_flip_met(struct sim *sim, struct node *n);
 void sim_rot_job_done(struct sim *sim, struct node *n, struct snapshot_job *job);

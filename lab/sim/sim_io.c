@@ -348,15 +348,15 @@ static void load_done(struct sim *sim, struct node *n, const struct load *load)
     int err = logstore_read(n->data.log, load->first, load->last,
                             u64_min(load->bytes_max, LOAD_BYTES_MAX), &entries);
     sim_count(sim, COUNT_LOADS);
-    if (err_is_fatal(err)) {
-        sim_node_fatal(sim, n, err, "a read of the log");
-        return;
+    if (err == OK && sim_rot_fails_load(sim, n, load)) {
+        entry_list_release(&entries);
+        err = ERR_IO;
     }
     sim_node_enter(sim, n);
     err = replica_log_loaded(n->replica, load->id, err, &entries);
     entry_list_release(&entries);
     if (err != OK) {
-        sim_node_fatal(sim, n, err, "entries read back");
+        sim_node_fatal(sim, n, err, "a read of the log");
         return;
     }
     sim_node_leave(sim, n);

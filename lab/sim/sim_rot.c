@@ -33,6 +33,20 @@ bool sim_rot_fails_job(struct sim *sim, struct node *n, uint32_t one_in)
     return fails;
 }
 
+/* The entry stays unreadable after the faults have ended, so a peer may depend on a snapshot. Tight
+ * disks are spared, because they may have no space for one. */
+bool sim_rot_fails_load(struct sim *sim, struct node *n, const struct load *load)
+{
+    const bool for_peer = load->id % 2 == 0; /* See enum load_id. */
+    if (!for_peer || sim->scenario->options[OPTION_DISK_FILL] != 0) {
+        return false;
+    }
+    if (n->rot.present && n->rot.entry == 0) {
+        n->rot.entry = load->first;
+    }
+    return load->first <= n->rot.entry && n->rot.entry <= load->last;
+}
+
 void sim_rot_flip_met(struct sim *sim, struct node *n)
 {
     n->rot.present = n->rot.job_failed = n->disk_troubled = true;

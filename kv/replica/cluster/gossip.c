@@ -39,7 +39,7 @@ void gossip_send(struct gossip *g)
             .hash = report.hash,
             .confirmed = report.confirmed,
             .auth_index = report.auth_index,
-            .trimmed = log_trimmed(ctx->log).index,
+            .trimmed = snapshot_sender_log_start(g->sender),
             /* An observer that is not heard here must take its calls elsewhere. */
             .proposer = members_silent(g->members, peer) ? 0 : ctx->leader,
             .epoch = ctx->epoch,

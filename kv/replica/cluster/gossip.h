@@ -8,6 +8,7 @@
 #define SYNOD_KV_REPLICA_CLUSTER_GOSSIP_H
 
 #include "kv/replica/cluster/leadership.h"
+#include "kv/replica/storage/snapshot_sender.h"
 #include "kv/replica/storage/space_monitor.h"
 
 /* The module stores most of what it hears in struct peer. */
@@ -18,6 +19,7 @@ struct gossip {
     struct state_check *check;
     const struct flusher *flusher;
     const struct disk_monitor *disk;
+    const struct snapshot_sender *sender;
     const struct space_monitor *space;
     struct leadership *leadership;
     struct verifier *verifier;

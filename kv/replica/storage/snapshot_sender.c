@@ -9,6 +9,7 @@ enum {
     CHUNK_BYTES_MAX = 256 * 1024, /* appends share the lane, and wait behind a chunk */
     CHUNK_SIGNS_MAX = 256,
     RECEIVER_TIMEOUT = 120, /* election timeouts for which a receiver may be cut off */
+    FAILURE_ROUNDS = 32,    /* Rounds of gossip announce a failed load until a peer has reacted. */
 };
 
 static struct snapshot_job *job_add(struct snapshot_sender *tx, const struct peer *peer,
@@ -244,6 +245,9 @@ void snapshot_sender_run(struct snapshot_sender *tx)
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct peer *peer = &ms->peers[i];
         struct source *s = &tx->sources[peer->slot];
+        if (s->active && !s->wanted) {
+            tx->failed_us = tx->ctx->now_us; /* A log that came back would abort the transfer. */
+        }
         if (s->busy || s->id == 0) {
             continue;
         }
@@ -264,6 +268,31 @@ void snapshot_sender_run(struct snapshot_sender *tx)
             source_open(tx, peer);
         }
     }
+    if (tx->ctx->now_us > tx->failed_us + FAILURE_ROUNDS * tx->ctx->options.gossip_us) {
+        tx->failed_index = 0;
+    }
+}
+
+void snapshot_sender_load_began(struct snapshot_sender *tx, struct load load)
+{
+    tx->loads[load.id % NODES_MAX] = load;
+}
+
+void snapshot_sender_load_failed(struct snapshot_sender *tx, uint64_t load_id)
+{
+    const struct load *load = &tx->loads[load_id % NODES_MAX];
+    if (load->id == load_id) { /* Otherwise the peer's next attempt will tell. */
+        context_mark(tx->ctx, MARK_SNAPSHOT_FOR_FAILED_LOAD);
+        tx->failed_index = u64_max(tx->failed_index, load->first);
+        tx->failed_us = tx->ctx->now_us;
+    }
+}
+
+/* Peers rely on a durable state that covers all that the log lacks (R10). */
+uint64_t snapshot_sender_log_start(const struct snapshot_sender *tx)
+{
+    return u64_max(log_trimmed(tx->ctx->log).index,
+                   u64_min(tx->failed_index, tx->flusher->durable));
 }
 
 uint64_t snapshot_sender_needs(const struct snapshot_sender *tx)

@@ -9,6 +9,10 @@
  * The first chunks hold the stop-signs that the receiver lacks. The others hold rows of the state
  * database as it was when the receiver first asked. The messages are struct chunk_ask and struct
  * chunk_head in replica_messages.h.
+ *
+ * A peer asks for a snapshot if no log reaches back far enough. So a node that cannot read entries
+ * for a peer announces for a while that its log begins later. It drops nothing, because the log may
+ * be the last copy, and the failure may pass.
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_SENDER_H
 #define SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_SENDER_H
@@ -51,6 +55,10 @@ struct snapshot_sender {
 
     struct source sources[NODES_MAX]; /* by peer.slot */
     bool unreadable;                  /* A transfer has met damage, so another would fail, too. */
+
+    struct load loads[NODES_MAX]; /* The engine's latest loads, by their id modulo NODES_MAX. */
+    uint64_t failed_index;        /* The highest index at which a failed load began, or 0. */
+    uint64_t failed_us;           /* When a load last failed, or a transfer last ran. */
 };
 
 void snapshot_sender_release(struct snapshot_sender *tx);
@@ -64,6 +72,13 @@ void snapshot_sender_receive(struct snapshot_sender *tx, const struct peer *peer
 void snapshot_sender_run(struct snapshot_sender *tx);
 /* A job that names a peer is done. */
 void snapshot_sender_job_done(struct snapshot_sender *tx, const struct snapshot_job *job);
+
+/* The engine has asked for entries on behalf of a peer. */
+void snapshot_sender_load_began(struct snapshot_sender *tx, struct load load);
+/* The store could not read the entries of the engine's load with this id. */
+void snapshot_sender_load_failed(struct snapshot_sender *tx, uint64_t load_id);
+/* Returns the index after which peers can get entries from this node. */
+uint64_t snapshot_sender_log_start(const struct snapshot_sender *tx);
 
 /* Returns the index after which receivers need this node's log, or UINT64_MAX if none does. */
 uint64_t snapshot_sender_needs(const struct snapshot_sender *tx);
