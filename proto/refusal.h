@@ -45,6 +45,9 @@ static inline bool refusal_begins(const char *text, const char *beginning)
 /* How Status begins to name damage in the log. */
 #define REFUSAL_LOG_DAMAGED "the log is damaged: "
 
+/* How ReadLog ends if the next entry has wrong bytes. */
+#define REFUSAL_ENTRY_DAMAGED REFUSAL_OWN "this node's copy of the next log entry is damaged"
+
 /* How the log, the probes and Status begin to say that writes wait and nothing moves. */
 #define REFUSAL_STUCK "writes are stuck"
 

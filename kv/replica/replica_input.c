@@ -142,7 +142,9 @@ struct replica_log_position replica_log_position(const struct replica *r)
                                           .first_index = log_first(r->ctx.log),
                                           .index = state_applied(state),
                                           .revision = whole ? state_revision(state) : 0,
-                                          .state_hash = whole ? state_hash(state) : 0};
+                                          .state_hash = whole ? state_hash(state) : 0,
+                                          .member = r->ctx.self,
+                                          .members = r->members.newest.members.count};
 }
 
 bool replica_log_configuration(const struct replica *r, uint32_t number,
@@ -171,6 +173,11 @@ int replica_log_load(struct replica *r, uint64_t call, struct log_span span)
                         span);
     }
     return err;
+}
+
+bool replica_log_entry_damaged(const struct replica *r, uint64_t index)
+{
+    return r->log_reader.damaged == index && !r->disk.status.log_deleted;
 }
 
 struct entry_list replica_log_take(struct replica *r, uint64_t first)

@@ -31,6 +31,8 @@ struct replica_log_position {
     uint64_t index;
     int64_t revision;
     uint64_t state_hash;
+    uint32_t member;
+    uint32_t members;
 };
 
 struct replica_log_position replica_log_position(const struct replica *r);
@@ -54,6 +56,9 @@ MUST_USE int replica_log_read(struct replica *r, struct log_span span, struct bu
 /* Opens a call that is answered, without a result, when replica_log_read is worth another try.
  * Errors: those that replica.h lists for all client calls. */
 MUST_USE int replica_log_load(struct replica *r, uint64_t call, struct log_span span);
+
+/* Whether the last load has failed because this entry has wrong bytes, and not over an errno. */
+bool replica_log_entry_damaged(const struct replica *r, uint64_t index);
 
 /* Takes the entries of the last load, if they begin at `first`. Otherwise the list is empty. The
  * caller releases it. */

@@ -9,6 +9,7 @@
 #include "kv/replica/replica_log.h"
 #include "proto/archive.pb-c.h"
 #include "proto/pb.h"
+#include "proto/refusal.h"
 
 enum { MESSAGE_SIZE = 32 * 1024 };
 
@@ -34,6 +35,8 @@ static int send_position(struct api_call *call)
     position.index = p.index;
     position.revision = p.revision;
     position.state_hash = p.state_hash;
+    position.member = p.member;
+    position.members = p.members;
     response.position = &position;
     d->begun = true;
     d->left.last = p.index;
@@ -63,8 +66,11 @@ static int read_run(struct api_call *call)
 /* It reads at once, before the load of another client replaces the entries. */
 static void on_loaded(struct api_call *call, const struct replica_reply *reply)
 {
+    const struct log_download *d = call->state;
     int err = reply->err != OK ? reply->err : read_run(call);
-    if (err != OK) {
+    if (err == ERR_UNREADABLE && replica_log_entry_damaged(api_replica(call->api), d->left.first)) {
+        api_finish(call, GRPC_UNAVAILABLE, REFUSAL_ENTRY_DAMAGED);
+    } else if (err != OK) {
         api_fail(call, err);
     } else {
         api_wake(call);

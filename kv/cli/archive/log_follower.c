@@ -13,6 +13,7 @@
 #include "net/http/grpc.h"
 #include "proto/archive.pb-c.h"
 #include "proto/pb.h"
+#include "proto/refusal.h"
 
 enum {
     POLL_MS = 100,
@@ -74,7 +75,7 @@ static void end_round(struct log_follower *f)
 {
     const struct poll_round round = f->round;
     f->round = (struct poll_round) {0};
-    f->may_skip = round.trimmed;
+    f->may_skip = round.trimmed && !round.unreadable;
     if (round.trimmed) {
         return;
     }
@@ -104,6 +105,24 @@ static void node_is_silent(struct log_follower *f)
         f->patience_ms = u64_min(2 * f->patience_ms, u64_max(PATIENCE_MAX_MS, f->cli->timeout_ms));
     }
     node_failed(f, "no response in time");
+}
+
+/* Notes that the member which has answered can never supply the next entry. */
+static void note_loss(struct log_follower *f)
+{
+    struct lost_entry *lost = &f->lost;
+    const uint64_t index = f->writer->tail.last + 1;
+    if (lost->index != index || lost->configuration != f->poll.configuration) {
+        *lost = (struct lost_entry) {.index = index, .configuration = f->poll.configuration};
+    }
+    for (uint32_t i = 0; i < lost->count; i++) {
+        if (lost->members[i] == f->poll.member) {
+            return;
+        }
+    }
+    if (f->poll.member != 0 && lost->count < NODES_MAX) {
+        lost->members[lost->count++] = f->poll.member;
+    }
 }
 
 static void node_has_trimmed(struct log_follower *f)
@@ -191,6 +210,15 @@ static bool has_gone_back(const struct archive_writer *w, const Api__LogPosition
             (p->index == tail->last && p->state_hash != tail->state_hash));
 }
 
+/* The node cannot supply the archive's last entry, but may have those after it. */
+static void skip_comparison(struct log_follower *f)
+{
+    end_poll(f);
+    f->compared = true;
+    f->following = false;
+    f->due_ms = 0;
+}
+
 static void take_position(struct log_follower *f, const Api__LogPosition *p)
 {
     const struct archive_history history = {p->cluster, p->repair, p->first_revision};
@@ -202,6 +230,8 @@ static void take_position(struct log_follower *f, const Api__LogPosition *p)
     poll->revision = p->revision;
     poll->state_hash = p->state_hash;
     poll->configuration = p->configuration;
+    poll->member = p->member;
+    poll->members = p->members;
     const bool trimmed = w->tail.last + 1 < p->first_index;
     if (archive_writer_accepts(w, &history, &error) != OK) {
         node_is_foreign(f, &error);
@@ -213,12 +243,35 @@ static void take_position(struct log_follower *f, const Api__LogPosition *p)
     } else if (!w->placed || (trimmed && f->may_skip)) {
         skip_to(f, &history, p->index);
     } else if (trimmed) {
+        note_loss(f);
         node_has_trimmed(f);
-    } else if (poll->first < p->first_index) { /* only the entry for the comparison is gone */
-        end_poll(f);
-        f->compared = true;
-        f->following = false;
-        f->due_ms = 0;
+    } else if (poll->first < p->first_index) {
+        skip_comparison(f);
+    }
+}
+
+/* A member that the archiver does not know yet may have the entry. */
+static void node_cannot_read(struct log_follower *f, const char *text)
+{
+    f->round.unreadable = true;
+    f->may_skip = false;
+    node_ring_learn(f->ring, f->poll.configuration);
+    node_failed(f, text);
+    f->due_ms += ROUND_PAUSE_MS;
+}
+
+static void node_has_damage(struct log_follower *f)
+{
+    if (f->poll.overlaps) {
+        skip_comparison(f);
+        return;
+    }
+    note_loss(f);
+    if (f->lost.count == f->poll.members) {
+        DIAG_WARN("entry %" PRIu64 " is damaged or trimmed on every member", f->lost.index);
+        skip_to(f, &f->history, f->poll.index);
+    } else {
+        node_cannot_read(f, "its copy of the next entry is damaged; waiting for every member");
     }
 }
 
@@ -329,10 +382,15 @@ static void on_done(void *ctx, const struct client_result *result)
     if (!f->writer->resumed) {
         return;
     }
+    const bool broke_off = f->poll.positioned && result->status == GRPC_UNAVAILABLE;
     if (result->outcome == CLIENT_TIMED_OUT) {
         node_is_silent(f);
     } else if (result->outcome != CLIENT_OK && result->status == GRPC_OUT_OF_RANGE) {
         node_has_trimmed(f);
+    } else if (broke_off && refusal_begins(result->text, REFUSAL_ENTRY_DAMAGED)) {
+        node_has_damage(f);
+    } else if (broke_off) {
+        node_cannot_read(f, result->text);
     } else if (result->outcome != CLIENT_OK) {
         node_has_refused(f, result);
     } else if (!f->poll.positioned || f->writer->tail.last != f->poll.index) {
@@ -393,6 +451,7 @@ void log_follower_tick(struct log_follower *f)
     const uint64_t now_ms = cli_now_ms();
     if (f->poll.call != 0) {
         if (f->poll.positioned && now_ms >= f->poll.heard_ms + f->patience_ms) {
+            f->round.unreadable = true; /* A node retries a failed read for seconds. */
             node_is_silent(f);
         }
         return;

@@ -24,6 +24,8 @@ struct log_poll {
     int64_t revision;
     uint64_t state_hash;
     uint32_t configuration;
+    uint32_t member;
+    uint32_t members;
     struct buf run; /* what has come of the current run of entries */
 };
 
@@ -32,7 +34,17 @@ struct poll_round {
     uint32_t failures;
     uint32_t refusals; /* those among them that no retry will change */
     bool trimmed;      /* a node no longer has the next entry */
+    bool unreadable;   /* A node has the next entry in its log, but has failed to send it. */
     bool foreign;      /* a node that the user has named has another history */
+};
+
+/* The members of one configuration that have trimmed one entry, or found wrong bytes in it. They
+ * count by id, because an endpoint may lead to any member, and a member may have no endpoint. */
+struct lost_entry {
+    uint64_t index;
+    uint32_t configuration;
+    uint32_t members[NODES_MAX];
+    uint32_t count;
 };
 
 struct log_follower {
@@ -43,6 +55,7 @@ struct log_follower {
 
     struct log_poll poll;
     struct poll_round round;
+    struct lost_entry lost;
     uint64_t due_ms;      /* of the next question */
     uint64_t patience_ms; /* with a node that is silent */
     bool compared;        /* since the last failure, a node had the archive's last entry */

@@ -668,6 +668,9 @@ static int read_range(struct logstore *s, struct store_iter *it, uint64_t first,
             return rc;
         }
         entry_list_take(list, entry);
+        if (index == last) {
+            return OK; /* Damage in the next row must not fail this read. */
+        }
         expected = index + 1;
         store_iter_next(it);
     }

@@ -36,6 +36,7 @@ int log_run_next(struct bytes *rest, struct blob *owner, struct value **ret_valu
 void log_reader_init(struct log_reader *l)
 {
     list_init(&l->waiting);
+    l->entries_max = UINT32_MAX;
 }
 
 void log_reader_release(struct log_reader *l)
@@ -84,10 +85,13 @@ void log_reader_load(struct log_reader *l, struct call *call, struct log_span sp
     list_push_back(&l->waiting, &call->node);
     if (!l->loading) {
         l->loading = true;
+        span.last = u64_min(span.last, log_mem_first(l->ctx->log) - 1);
+        span.last = u64_min(span.last, span.first + l->entries_max - 1);
+        l->span = span;
         output_add_load(l->output,
                         (struct load) {.id = LOAD_LOG_READER,
                                        .first = span.first,
-                                       .last = u64_min(span.last, log_mem_first(l->ctx->log) - 1),
+                                       .last = span.last,
                                        .bytes_max = LOG_RUN_BYTES});
     }
 }
@@ -99,7 +103,13 @@ void log_reader_loaded(struct log_reader *l, int err, struct entry_list *entries
     entry_list_release(&l->loaded);
     l->loaded = *entries;
     *entries = (struct entry_list) {0};
-    if (err_is_fatal(err)) {
+    l->entries_max = (uint32_t) u64_min(UINT64_C(2) * l->entries_max, UINT32_MAX);
+    l->damaged = 0;
+    if (err == ERR_CORRUPT && l->span.first < l->span.last) {
+        l->entries_max = 1;
+        err = OK;
+    } else if (err_is_fatal(err)) {
+        l->damaged = err == ERR_CORRUPT ? l->span.first : 0;
         err = ERR_UNREADABLE;
     } else {
         /* After a trim, each client learns from its next read whether that concerns it. */
