@@ -203,7 +203,7 @@ static void modules_connect(struct replica *r)
     r->disk = (struct disk_monitor) {USES(ctx),     USES(members), USES(calls),   USES(flusher),
                                      USES(trimmer), USES(applier), USES(verifier)};
     r->sender = (struct snapshot_sender) {USES(ctx),    USES(members), USES(mailbox),
-                                          USES(output), USES(check),   USES(flusher)};
+                                          USES(output), USES(check),   USES(flusher), USES(disk)};
     r->views = (struct view_table) {USES(ctx),   USES(output),  USES(calls),
                                     USES(reads), USES(flusher), USES(applier)};
     r->log_reader = (struct log_reader) {USES(ctx), USES(output), USES(calls)};

@@ -1,6 +1,7 @@
 /*
  * test_replica_trim.c - how far the log is dropped.
  */
+#include "kv/replica/core/replica_messages.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 
@@ -203,4 +204,61 @@ TEST(test_replica_long_log_shrinks_to_a_new_setting)
     node.options.trim_keep = 10000;
     assert_ok(node_restart());
     assert_in_range(kept_after(0), 10000, 11000);
+}
+
+/* Returns where the node says that its log starts, after this many rounds of gossip. */
+static uint64_t announced_after(uint64_t rounds)
+{
+    node_pass(rounds * node.options.gossip_us);
+    node_forget_sent();
+    node_pass(2 * node.options.gossip_us);
+    return gossip_message_of(node_sent(MSG_REPLICA_GOSSIP)).trimmed;
+}
+
+TEST(test_replica_failed_load_for_a_peer_hides_the_log_for_a_while_and_drops_nothing)
+{
+    static const int errors[] = {ERR_CORRUPT, ERR_IO};
+    for (uint32_t i = 0; i < 2; i++) {
+        struct entry_list none = {0};
+        node_make(&scripted_leader_ops, 3);
+        node.options.trim_keep = 100;
+        node.options.gossip_us = node.options.consensus.election_us;
+        node_start_leading();
+        assert_int_equal(kept_after(20), 20);
+        assert_ok(node_restart());
+        assert_ok(node_hear(2, PULL, .pos.index = 4));
+        node_turn();
+        assert_int_equal(node.loads_count, 1);
+        assert_ok(replica_log_loaded(node.replica, node.loads[0].id, errors[i], &none));
+        assert_int_equal(announced_after(0), 5);
+
+        assert_ok(node_hear(2, REPLICA_CHUNK_ASK, .ctx = 1));
+        node_turn();
+        job_done(SNAPSHOT_OPEN);
+        job_done(SNAPSHOT_READ);
+        job_done(SNAPSHOT_CLOSE);
+        assert_int_equal(announced_after(33), 5);
+        receiver_is_at(20);
+        node_turn();
+        assert_int_equal(announced_after(33), 0);
+        assert_int_equal(node.trim.index, 0);
+    }
+}
+
+TEST(test_replica_failed_snapshot_is_tried_again_unless_the_state_is_damaged)
+{
+    for (uint32_t damaged = 0; damaged < 2; damaged++) {
+        node_make(&scripted_leader_ops, 3);
+        node.options.gossip_us = node.options.consensus.election_us;
+        snapshot_begins();
+        replica_disk_damaged(node.replica, damaged ? DAMAGE_STATE : 0);
+        list_entry(list_first(&node.jobs), struct snapshot_job, node)->err = ERR_UNREADABLE;
+        job_done(SNAPSHOT_READ);
+        job_done(SNAPSHOT_CLOSE);
+        assert_ok(node_hear(2, REPLICA_CHUNK_ASK, .ctx = 2));
+        node_turn();
+        assert_true(list_empty(&node.jobs));
+        (void) announced_after(33);
+        assert_int_equal(list_empty(&node.jobs), damaged);
+    }
 }

@@ -9,7 +9,7 @@ enum {
     CHUNK_BYTES_MAX = 256 * 1024, /* appends share the lane, and wait behind a chunk */
     CHUNK_SIGNS_MAX = 256,
     RECEIVER_TIMEOUT = 120, /* election timeouts for which a receiver may be cut off */
-    FAILURE_ROUNDS = 32,    /* Rounds of gossip announce a failed load until a peer has reacted. */
+    FAILURE_ROUNDS = 32,    /* A failed read is remembered for this many rounds of gossip. */
 };
 
 static struct snapshot_job *job_add(struct snapshot_sender *tx, const struct peer *peer,
@@ -134,6 +134,7 @@ void snapshot_sender_job_done(struct snapshot_sender *tx, const struct snapshot_
     s->busy = false;
     if (job->err != OK) {
         tx->unreadable = true;
+        tx->unreadable_us = tx->ctx->now_us;
         source_drop(tx, peer);
     } else if (job->kind == SNAPSHOT_READ) {
         struct message *m = chunk_new(tx, peer, (struct chunk_head) {.last = job->last});
@@ -239,6 +240,18 @@ static bool timed_out(const struct context *ctx, uint64_t since_us)
     return ctx->now_us - since_us > RECEIVER_TIMEOUT * ctx->options.consensus.election_us;
 }
 
+/* The cause of a failed read may have passed, unless the node knows of damage. */
+static void forget_failures(struct snapshot_sender *tx)
+{
+    const uint64_t pause_us = FAILURE_ROUNDS * tx->ctx->options.gossip_us;
+    if (tx->ctx->now_us > tx->failed_us + pause_us) {
+        tx->failed_index = 0;
+    }
+    if (tx->ctx->now_us > tx->unreadable_us + pause_us && (tx->disk->damage & DAMAGE_STATE) == 0) {
+        tx->unreadable = false;
+    }
+}
+
 void snapshot_sender_run(struct snapshot_sender *tx)
 {
     const struct members *ms = tx->members;
@@ -268,9 +281,7 @@ void snapshot_sender_run(struct snapshot_sender *tx)
             source_open(tx, peer);
         }
     }
-    if (tx->ctx->now_us > tx->failed_us + FAILURE_ROUNDS * tx->ctx->options.gossip_us) {
-        tx->failed_index = 0;
-    }
+    forget_failures(tx);
 }
 
 void snapshot_sender_load_began(struct snapshot_sender *tx, struct load load)

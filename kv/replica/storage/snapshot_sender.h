@@ -21,7 +21,7 @@
 #include "kv/replica/core/mailbox.h"
 #include "kv/replica/core/state_check.h"
 #include "kv/replica/storage/chunk_ring.h"
-#include "kv/replica/storage/flusher.h"
+#include "kv/replica/storage/disk_monitor.h"
 
 /* The snapshot that one peer has asked for last. */
 struct source {
@@ -52,9 +52,11 @@ struct snapshot_sender {
     struct output *output;
     const struct state_check *check;
     const struct flusher *flusher;
+    const struct disk_monitor *disk;
 
     struct source sources[NODES_MAX]; /* by peer.slot */
     bool unreadable;                  /* A transfer has met damage, so another would fail, too. */
+    uint64_t unreadable_us;           /* When that transfer failed. */
 
     struct load loads[NODES_MAX]; /* The engine's latest loads, by their id modulo NODES_MAX. */
     uint64_t failed_index;        /* The highest index at which a failed load began, or 0. */
