@@ -88,11 +88,10 @@ void log_reader_load(struct log_reader *l, struct call *call, struct log_span sp
         span.last = u64_min(span.last, log_mem_first(l->ctx->log) - 1);
         span.last = u64_min(span.last, span.first + l->entries_max - 1);
         l->span = span;
-        output_add_load(l->output,
-                        (struct load) {.id = LOAD_LOG_READER,
-                                       .first = span.first,
-                                       .last = span.last,
-                                       .bytes_max = LOG_RUN_BYTES});
+        output_add_load(l->output, (struct load) {.id = LOAD_LOG_READER,
+                                                  .first = span.first,
+                                                  .last = span.last,
+                                                  .bytes_max = LOG_RUN_BYTES});
     }
 }
 
