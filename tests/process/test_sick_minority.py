@@ -315,7 +315,7 @@ class Clients:
 
         def renewed():
             self.holder.expect(None, [])
-            words = "lease", "timetolive", lease, "-w", "json", "--endpoints", self.cell[3].endpoint, *self.cell.tls
+            words = "lease", "ttl", lease, "-w", "json", "--endpoints", self.cell[3].endpoint, *self.cell.tls
             left.append(int(re.search(rb'(?i)"ttl": ?"?(-?\d+)', synod(*words).stdout)[1]))
             assert left[-1] >= 0, "the lock is lost"
             return left[-1] > min(left)

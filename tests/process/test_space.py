@@ -196,7 +196,7 @@ def test_disk_that_others_fill_stops_puts_only_without_a_quorum_that_has_space()
 
 @pytest.mark.long
 @pytest.mark.parametrize("other_mib", [0, 20])
-@pytest.mark.parametrize("value_size", [200, 30000, 1000000])
+@pytest.mark.parametrize("value_size", [1000, 30000, 1000000])
 def test_store_does_not_outgrow_the_smallest_disk(value_size, other_mib):
     with Cluster(sections=SMALL) as c, Disk(c, 3, "160m") as disk:
         disk.fill((160 - other_mib) * MIB)
