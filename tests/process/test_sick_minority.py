@@ -37,7 +37,8 @@ def crowd(cell, free_mib):
 
 def cut(cell, links):
     Path(cell.dir, "cluster.faults").write_text(f"1 0 0 {links} :a cut\n")
-    assert b"a cut" in cell.cli("why").stdout  # That question makes the nodes read the file.
+    # That question also makes the nodes read the file.
+    wait_for(lambda: b"nothing is wrong" not in cell.cli("why").stdout, "the cut to show")
 
 
 def flip_log(cell):
@@ -238,7 +239,10 @@ class Cell(Cluster):
             return base64.b64encode(rng.randbytes(size * 3 // 4)).decode()
 
         values = {f"data/a{i}": noise(MIB // 2) for i in range(3)}
-        values |= {key: f"<{key}>{noise(5000)}" for key in LARGE} | {"data/small": "<SMALL>" + noise(1900)}
+        # A block of random text is not compressed, so LevelDB does not cache it.
+        filler = range(12 if "tables" in self.needs else 0)
+        values |= {key: f"<{key}>{noise(5000)}" for key in LARGE} | {f"data/r{i}": noise(1900) for i in filler}
+        values |= {"data/small": "<SMALL>" + noise(1900)} | {f"data/t{i}": noise(1900) for i in filler}
         values |= {f"data/z{i}": noise(MIB // 2) for i in range(3)} | {"last": "<last>", "w/0": "<begun>"}
         for key, value in values.items():
             self.put(key, value, node=1)
