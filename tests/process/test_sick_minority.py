@@ -37,7 +37,8 @@ def crowd(cell, free_mib):
 
 def cut(cell, links):
     Path(cell.dir, "cluster.faults").write_text(f"1 0 0 {links} :a cut\n")
-    # That question also makes the nodes read the file.
+    for node in cell.nodes.values():
+        assert "a cut" in str(next(post(node, "live/look")))  # That call makes the node read the file.
     wait_for(lambda: b"nothing is wrong" not in cell.cli("why").stdout, "the cut to show")
 
 
