@@ -143,7 +143,11 @@ CELLS = [
     ("hung-reads", "follower", "snapshot"),
     ("hung-reads", "follower", "watch"),
 ]
-IN_CI = [("flipped-value", "follower", "watch"), ("flipped-value", "follower", "snapshot"), ("disk-low", "leader", "all")]
+IN_CI = [
+    ("flipped-value", "follower", "watch"),
+    ("flipped-value", "follower", "snapshot"),
+    ("disk-low", "leader", "all"),
+]
 
 
 class Command:
@@ -178,9 +182,8 @@ class Command:
 
 
 class Cell(Cluster):
-    timing = {}  # The node has to give up a call before its client does, as it does by default.
-
     def __init__(self, sickness, role):
+        self.timing = {}  # The node has to give up a call before its client does, as it does by default.
         limits = {"values_cache_bytes": 0, "log_keep_bytes": MIB, "call_bytes_max": 2 * MIB}
         storage = {"state_cache_bytes": "64KiB", "state_write_buffer_bytes": MIB, "scrub_bytes_per_second": 0}
         super().__init__(engine="paxos" if role == "paxos" else "raft", sections={"limits": limits, "storage": storage})

@@ -7,7 +7,7 @@
 enum {
     QUOTA_CLEAR_PERCENT = 90,
     LOG_GROWTH_PERCENT = 70, /* of the disk, up to which the log grows for a snapshot's receiver */
-    FIT_PERCENT = 75, /* What takes at most this share of a disk clearly fits there. */
+    FIT_PERCENT = 75,        /* What takes at most this share of a disk clearly fits there. */
     SILENT_ALARM_TIMEOUT = 40, /* peer timeouts until the alarm of a silent member is dropped */
     DEFRAGMENT_AGAIN_US = 30000000,
     EMPTY_STORE = 1 << 20, /* bytes that a store may take without any row */

@@ -28,9 +28,9 @@ struct pool_ticket {
 struct pool_progress {
     _Atomic uint32_t steps; /* The worker's jobs raise this as they advance. */
     uint32_t steps_seen;
-    uint64_t since_us;  /* when the worker was last idle, or finished a job */
-    bool busy; /* It had a job at the last look. */
-    bool finished; /* It has finished one since. */
+    uint64_t since_us;   /* when the worker was last idle, or finished a job */
+    bool busy;           /* It had a job at the last look. */
+    bool finished;       /* It has finished one since. */
     uint8_t padding[46]; /* Workers do not share a cache line. */
 };
 
@@ -42,8 +42,8 @@ struct worker_pool {
     uint64_t backlog[POOL_WORKERS_MAX]; /* the units of each one's unfinished jobs */
     uint32_t count;
     uint32_t count_max;
-    uint32_t cores;   /* how many the process may use */
-    uint64_t unit_ns; /* how long a unit takes, smoothed */
+    uint32_t cores;    /* how many the process may use */
+    uint64_t unit_ns;  /* how long a unit takes, smoothed */
     uint64_t moved_us; /* when a slow job last advanced */
     struct pool_progress progress[POOL_WORKERS_MAX];
 };
