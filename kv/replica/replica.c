@@ -548,8 +548,8 @@ int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entr
     if (load_id == LOAD_LOG_READER) {
         log_reader_loaded(&r->log_reader, err, entries);
         err = OK;
-    } else if (!err_is_fatal(err) && load_id == LOAD_LESSOR) {
-        (void) log_cursor_loaded(&r->to_foresee, entries); /* they may be applied and trimmed */
+    } else if (load_id == LOAD_LESSOR) {
+        (void) log_cursor_loaded(&r->to_foresee, entries); /* The lessor can do without them. */
         err = OK;
     } else if (!err_is_fatal(err) && load_id % 2 == 0) {
         consensus_loaded(r->ctx.consensus, load_id / 2, err, entries->entries, entries->count);

@@ -192,6 +192,14 @@ TEST(test_replica_pause_renewal_is_answered_behind_entries_that_have_left_memory
     node_turn();
     node_choose_next();
     assert_int_equal(renewed(FIRST + 2), -1);
+
+    /* A load that fails does not stop the node, and is repeated. */
+    struct entry_list none = {0};
+    assert_int_equal(node.loads_count, 1);
+    node.loads_count = 0;
+    assert_ok(replica_log_loaded(node.replica, node.loads[0].id, ERR_IO, &none));
+    turn_after(0);
+
     assert_ok(node_load_done());
     turn_after(0);
     assert_null(node_answer(FIRST + 1));
