@@ -596,6 +596,16 @@ def test_an_archive_without_files_names_only_its_own_predecessors(tmp_path):
         assert result.stderr.decode().split('"')[1::2] == names
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("inodes", [2, 3], ids=["directory", "lock"])
+def test_an_archiver_that_cannot_start_on_a_full_disk_names_the_earlier_archives(inodes):
+    with Cluster(nodes=1) as c, Disk(c, 1, f"1m,nr_inodes={inodes}") as disk:
+        os.mkdir(disk.path + "/archive-until-20260101T000000Z")
+        result = synod("archive", "run", disk.path + "/archive/", "--endpoints", c[1].endpoint)
+        assert result.returncode == LOCAL, result
+        assert "if space is short: archive-until-20260101T000000Z" in result.stderr.decode()
+
+
 def test_a_rollback_that_ends_in_the_same_entry_is_noticed():
     with Cluster(nodes=1) as c, Archiver(c) as a:
         c.start()

@@ -137,6 +137,7 @@ static int start(struct archiver *a, const char *dir, const struct cli_value *me
     int err =
         archive_writer_open(&a->writer, (struct archive) {dir, server_wall_us()}, &cli->failure);
     if (err != OK) {
+        rotated_advise(dir, &cli->failure);
         return cli_fail_error(cli, CLI_LOCAL);
     }
     node_ring_recall(&a->ring, dir);

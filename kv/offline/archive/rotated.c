@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -35,14 +36,12 @@ static bool add_siblings(struct rotated *r, const char *dir)
 {
     char path[PATH_MAX];
     char prefix[PATH_MAX + sizeof ROTATED_INFIX];
-    if (realpath(dir, path) == NULL) {
-        return false;
+    if (realpath(dir, path) == NULL) { /* A full disk may have had no space for `dir`. */
+        (void) snprintf(path, sizeof path, "%s", dir);
     }
-    char *name = strrchr(path, '/') + 1;
-    (void) snprintf(prefix, sizeof prefix, "%s" ROTATED_INFIX, name);
-    *name = '\0';
+    (void) snprintf(prefix, sizeof prefix, "%s" ROTATED_INFIX, basename(path));
     struct dirent **entries = NULL;
-    const int count = scandir(path, &entries, NULL, alphasort);
+    const int count = scandir(dirname(path), &entries, NULL, alphasort);
     for (int i = count - 1; i >= 0; i--) {
         if (bytes_has_prefix(bytes_str(entries[i]->d_name), bytes_str(prefix))) {
             add(r, entries[i]->d_name);
