@@ -168,6 +168,22 @@ def test_full_volume_starts_and_gets_its_origin_later(sandbox, name):
     assert sandbox.origin.read_text() == f"{PRODUCTION}\n"
 
 
+@pytest.mark.parametrize("text", ["\0" * 21, f"{PRODUCTION}\r\n"], ids=["zeroed", "edited"])
+def test_stray_bytes_in_the_origin_refuse_only_a_copy(sandbox, text):
+    sandbox.origin.write_text(text)
+    sandbox.starts(render(), "synod", "prod")
+    sandbox.idles(render(namespace="staging"), "synod", "staging")
+
+
+@pytest.mark.parametrize(("name", "file"), [("synod", "data"), ("synod", "origin"), ("archiver", "origin")])
+def test_unreadable_file_is_not_taken_for_a_missing_one(sandbox, name, file):
+    unreadable = sandbox.volume / file
+    unreadable.symlink_to(file)  # Even root gets an error from a link to itself.
+    result = sandbox.run(render(), name, "prod")
+    assert result.returncode == 1 and "cannot read its volume" in result.stderr, result.stderr
+    assert "called" not in result.stderr and unreadable.is_symlink()
+
+
 @pytest.mark.parametrize("version", ["1.1.0", "1.5.0", "1.6.0"])
 def test_pods_start_in_the_middle_of_an_upgrade_or_a_rollback(sandbox, tmp_path, version):
     releases = Path(ROOT, "tests/upgrade-from").read_text().split()

@@ -32,6 +32,14 @@ exit_if_copy() {
   fi
 }
 
+# exists PATH is like 'test -e', but an error of the volume ends the container, which Kubernetes restarts.
+exists() {
+  stat_output=$(LC_ALL=C stat -L "$1" 2>&1) && return
+  case $stat_output in *"No such file or directory" | *"Not a directory") return 1 ;; esac
+  echo "This pod cannot read its volume: $stat_output" >&2
+  exit 1
+}
+
 # Returns only if neither the pod nor its volume is a copy. A volume without an origin gets one.
 idle_if_copy() {
   if pod_is_copy; then
@@ -39,8 +47,12 @@ idle_if_copy() {
     idle
   fi
   origin_file=/var/lib/synod/origin
-  if [ -s $origin_file ]; then
-    volume_origin=$(cat $origin_file) || exit 1 # Kubernetes tries again.
+  volume_origin=
+  if exists $origin_file; then
+    # A zeroed block or an editor's line ending must not make the volume a copy.
+    volume_origin=$(tr -cd 'a-z0-9.-' <$origin_file) || exit 1
+  fi
+  if [ -n "$volume_origin" ]; then
     if [ "$volume_origin" != "$DOMAIN" ]; then
       explain_copy "its volume" "$volume_origin"
       idle

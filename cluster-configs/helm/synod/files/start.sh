@@ -22,14 +22,14 @@ serve() {
 }
 
 has_data() {
-  [ ! -e $data/joining/members ] || return 0 # the node has joined, and a start finishes that
-  [ ! -e $data/removed ] && [ ! -e $data/restoring ] || return 1
+  if exists $data/joining/members; then return 0; fi # the node has joined, and a start finishes that
+  if exists $data/removed || exists $data/restoring; then return 1; fi
   # A restored directory has a log but no member file yet, as has one that waits for the bootstrap.
-  [ -e $data/members ] || { [ -e $data/log ] && [ ! -e $data/needs-init ]; }
+  exists $data/members || { exists $data/log && ! exists $data/needs-init; }
 }
 
 may_bootstrap() {
-  [ -z "${BOOTSTRAPPED:-}" ] && [ ! -e $data/removed ] && ! grep -qsx false /etc/synod/bootstrap
+  [ -z "${BOOTSTRAPPED:-}" ] && ! exists $data/removed && ! grep -qsx false /etc/synod/bootstrap
 }
 
 if [ -n "${STOPPED:-}" ]; then
