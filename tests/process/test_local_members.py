@@ -66,14 +66,30 @@ def test_a_fault_that_needs_a_member_outside_the_directory_is_refused(tmp_path, 
             c.command("stop", "n3", "--kill")
             Path(c.dir, "n3").rename(tmp_path / "lost")
         with joined(c, name, words, "--data-dir", tmp_path / name):
-            for fault in "isolate n1", "slow n1 1ms", "partition n1", "cut n1 all":
+            for fault in "isolate n1", "slow n1 1ms", "partition n1", "cut n1 all", "stop all --kill", "restart all":
                 refused(c, fault, REFUSED, f"to {c.dir}/{name}, and run 'synod cluster start {name} --dir {c.dir}'")
             assert synod("cluster", "pause", "all", "--dir", c.dir).returncode in (REFUSED, LOCAL)
             assert not Path(c.dir, "cluster.faults").exists()
             for fault in "cut n1 n2", "pause n2", "heal":
                 c.command(*fault.split())
         wait_for(lambda: synod("cluster", "slow", "n1", "1ms", "--dir", c.dir).returncode == OK, "it to be missed")
+        c.command("stop", "all", "--kill")
+        down = synod("cluster", "down", "--dir", c.dir)
+        assert down.returncode == OK and b"stop it yourself" in down.stderr
         (tmp_path / name).rename(Path(c.dir, name))
-        c.command("start", name)
+        c.command("start", "all")
         wait_ready(c, name)
         assert f"fault: isolate {name}" in c.command("isolate", name)
+        assert b"warning" not in synod("cluster", "down", "--dir", c.dir).stderr
+
+
+def test_a_shrunk_cluster_starts_with_its_old_or_its_new_size():
+    with LocalCluster(2) as c:
+        c.command("up", "--detach", "--nodes=2")
+        assert synod("put", "a", "kept", "--dir", c.dir, "--timeout", CALL_TIMEOUT).returncode == OK
+        member(c, "remove", "n2", "--force")
+        wait_for(lambda: b"(1 node" in synod("cluster", "up", "--nodes=3", "--dir", c.dir).stderr, "the count")
+        for nodes in "1", "2":
+            c.command("down")
+            c.command("up", "--detach", "--nodes", nodes)
+            assert c.pid(2) is None and b"kept" in synod("get", "a", "--dir", c.dir, "--timeout", CALL_TIMEOUT).stdout

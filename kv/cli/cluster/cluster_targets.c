@@ -87,16 +87,27 @@ bool targets_votes(const struct targets *t, const struct why_quorum *q, uint32_t
 }
 
 /* A folder with the member's name is not enough, because it may be that of a replaced member. */
-static bool has_data_here(const struct targets *t, uint32_t id)
+static bool has_data_here(const struct cluster *c, uint32_t id)
 {
-    for (const struct config_member *m = t->members; m < t->members + t->count; m++) {
+    for (uint32_t i = 0; i < c->config->cluster.members_count; i++) {
+        const struct config_member *m = &c->config->cluster.members[i];
         if (m->id == id) {
             struct node_card card;
-            node_card_load(&card, cluster_path(t->cluster, m->name, ""));
-            return card.id == id || cluster_pid(t->cluster, m->name) != 0;
+            node_card_load(&card, cluster_path(c, m->name, ""));
+            return card.id == id || cluster_pid(c, m->name) != 0;
         }
     }
     return false;
+}
+
+bool targets_may_miss_member(const struct cluster *c)
+{
+    for (uint32_t i = 0; c->changed && i < c->config->cluster.members_count; i++) {
+        if (!has_data_here(c, c->config->cluster.members[i].id)) {
+            return true;
+        }
+    }
+    return c->elsewhere > 0;
 }
 
 int targets_check_complete(const struct targets *t)
@@ -105,7 +116,7 @@ int targets_check_complete(const struct targets *t)
     for (uint32_t i = 0; i < t->count; i++) {
         for (size_t k = 0; t->views[i] != NULL && k < t->views[i]->known->n_members; k++) {
             const Api__ConfigurationMember *m = t->views[i]->known->members[k];
-            if (why_hears(m) && m->id != t->views[i]->known->node && !has_data_here(t, m->id)) {
+            if (why_hears(m) && m->id != t->views[i]->known->node && !has_data_here(c, m->id)) {
                 return cli_fail(c->cli, CLI_REFUSED,
                                 "nothing was changed, because member %s runs outside this "
                                 "cluster's directory; stop it, move its data directory to %s, and "
@@ -155,7 +166,7 @@ static int find_roles(struct targets *t)
         if (t->roles_count > 0) {
             break;
         }
-        const bool leads_elsewhere = q.leader != NULL && !has_data_here(t, q.leader->id);
+        const bool leads_elsewhere = q.leader != NULL && !has_data_here(t->cluster, q.leader->id);
         if (leads_elsewhere && targets_check_complete(t) != CLI_OK) {
             return CLI_REFUSED;
         }

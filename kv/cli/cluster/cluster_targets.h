@@ -44,6 +44,9 @@ struct why_views targets_views(const struct targets *t);
 /* Returns whether the node runs, and is a voter in the view of q->witness. */
 bool targets_votes(const struct targets *t, const struct why_quorum *q, uint32_t index);
 
+/* After cluster_read_members, returns whether a member's data is not in DIR. It asks no node. */
+bool targets_may_miss_member(const struct cluster *c);
+
 /* After targets_look, fails if a member runs with its data outside the cluster's directory. */
 int targets_check_complete(const struct targets *t);
 

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/text/shell.h"
 #include "kv/cli/cluster/cluster_access.h"
+#include "kv/cli/cluster/cluster_targets.h"
 #include "kv/cli/node/other_data.h"
 #include "kv/cli/node/serve_options.h"
 #include "kv/config/config_flat.h"
@@ -199,6 +200,16 @@ static int add_member(const struct cluster *c, const struct cli_value *v, uint32
     return CLI_OK;
 }
 
+/* Counts today's members, and leaves c->config with those that the cluster began with. */
+static uint32_t count_members(const struct cluster *c)
+{
+    struct config config = *c->config;
+    struct cluster today = *c;
+    today.config = &config;
+    (void) cluster_read_members(&today); /* Only their number matters here. */
+    return config.cluster.members_count + today.elsewhere;
+}
+
 /* The configuration of N nodes on this machine. */
 static int make_text(const struct cluster *c, const struct cli_args *args, struct buf *text)
 {
@@ -218,6 +229,9 @@ static int make_text(const struct cluster *c, const struct cli_args *args, struc
     }
     if (!v[UP_FRESH].set && !cluster_is_new(c)) {
         engine = c->config->cluster.engine; /* the file only says what the cluster began with */
+        if (nodes == count_members(c)) {
+            nodes = c->config->cluster.members_count;
+        }
         if (v[UP_FIRST_REVISION].set && first != c->config->cluster.first_revision) {
             return refuse_misfit(
                 c, args,
@@ -290,13 +304,11 @@ static int replace_config(struct cluster *c, struct bytes text, const char *orig
         cli_note("warning: %s: %s", w->place, w->text);
     }
     if (!fresh && !cluster_is_new(c) && !same_cluster(c->config, wanted)) {
-        (void) cluster_read_members(c); /* Only their number matters here. */
         code = refuse_misfit(c, args,
                              cli_format(cli,
                                         "%s has the data of another cluster, '%s' (%u nodes), "
                                         "which 'synod cluster up --dir %s' starts",
-                                        c->dir, c->config->cluster.name,
-                                        c->config->cluster.members_count + c->elsewhere,
+                                        c->dir, c->config->cluster.name, count_members(c),
                                         shell_word(c->dir).text));
     } else if (cluster_running(c) > 0) {
         code = cli_fail(cli, CLI_LOCAL,
@@ -515,6 +527,13 @@ static int run_down(struct cli *cli, const struct cli_args *args)
     struct cluster c = {.cli = cli};
     int code = cluster_open(&c, &args->values[0]);
     code = code != CLI_OK ? code : cluster_stop(&c);
+    if (code == CLI_OK) {
+        (void) cluster_read_members(&c); /* The warning below covers those that it skips. */
+    }
+    if (code == CLI_OK && targets_may_miss_member(&c)) {
+        cli_note("warning: a member's data is not in %s; if it still runs, stop it yourself",
+                 c.dir);
+    }
     config_free(c.config);
     return code;
 }
@@ -526,7 +545,7 @@ const struct cli_command cli_cluster_down = {
     .description =
         "Asks each node to stop and waits for it; a node that is still running after 10 s is\n"
         "killed. The data is kept: 'synod cluster up' starts the cluster again. It is not an\n"
-        "error if no node is running.\n",
+        "error if no node is running. A member whose data is outside DIR is not stopped.\n",
     .examples = "  synod cluster down\n  synod cluster down --dir /tmp/five\n",
     CLI_FLAGS(down_flags),
     .run = run_down,

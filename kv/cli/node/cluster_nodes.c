@@ -195,6 +195,11 @@ static int act(struct targets *t, const struct cli_args *args)
     uint32_t set = t->all;
     int code =
         args->words_count == 0 ? CLI_OK : targets_parse(t, args->words, args->words_count, &set);
+    const bool stops = command == &cli_cluster_stop || command == &cli_cluster_restart;
+    if (code == CLI_OK && stops && t->named_all && targets_may_miss_member(t->cluster)) {
+        code = targets_look(t);
+        code = code != CLI_OK ? code : targets_check_complete(t);
+    }
     if (code != CLI_OK) {
         return code;
     }
