@@ -4,13 +4,15 @@
  * Raft: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended
  * Version)", cited as "Raft 5.4.1"; Ongaro's dissertation, cited as "thesis 9.6".
  *
- *     engine_raft.c     operations, terms and roles, dispatch, the clock of a follower
- *     raft_election.c   pre-vote, votes, who may stand, what nodes tell each other while idle
- *     raft_fetch.c      a connected but stale candidate catches up before it stands again
- *     raft_leader.c     the clock of a leader: heartbeats, check-quorum, stuck disk, transfer
- *     raft_replicate.c  leader's half of AppendEntries: flow control, repair, commit
- *     raft_append.c     follower's half of AppendEntries
- *     raft_read.c       linearizable reads by ReadIndex
+ *     engine_raft.c       operations, terms and roles, dispatch, the clock of a follower
+ *     raft_election.c     RequestVote: candidates and votes
+ *     raft_prevote.c      pre-votes
+ *     raft_eligibility.c  who may stand, what nodes tell each other while idle
+ *     raft_fetch.c        a connected but stale candidate catches up before it stands again
+ *     raft_leader.c       the clock of a leader: heartbeats, check-quorum, stuck disk, transfer
+ *     raft_replicate.c    leader's half of AppendEntries: flow control, repair, commit
+ *     raft_append.c       follower's half of AppendEntries
+ *     raft_read.c         linearizable reads by ReadIndex
  */
 #ifndef SYNOD_CONSENSUS_RAFT_RAFT_H
 #define SYNOD_CONSENSUS_RAFT_RAFT_H
@@ -20,6 +22,7 @@
 #include "consensus/election/failover.h"
 #include "consensus/election/leader_reads.h"
 #include "consensus/reach.h"
+#include "consensus/timer_policy.h"
 
 enum {
     /* ctx of a vote request: stand although the leader lives, because it asked (thesis 4.2.3). */
@@ -161,18 +164,29 @@ void raft_write_hard(struct raft *r);
 void raft_commit_to(struct raft *r, uint64_t index);
 
 /* raft_election.c */
-void raft_campaign(struct raft *r);
-void raft_election_tick(struct raft *r);
-bool raft_may_stand(const struct raft *r);
-bool raft_sticky(const struct raft *r);
+void raft_start_election(struct raft *r, bool transfer);
+void raft_ask_for_votes(struct raft *r);
 bool raft_pos_newer(struct log_pos a, struct log_pos b);
-void raft_send_alive(struct raft *r, bool to_leader);
-void raft_on_prevote(struct raft *r, const struct message *m);
-void raft_on_prevote_reply(struct raft *r, const struct message *m);
+bool raft_up_to_date(const struct raft *r, struct log_pos last);
 void raft_on_vote(struct raft *r, const struct message *m);
 void raft_on_vote_reply(struct raft *r, const struct message *m);
-void raft_on_alive(struct raft *r, const struct message *m);
+void raft_election_tick(struct raft *r);
+void raft_campaign(struct raft *r);
+void raft_candidate_timer(struct raft *r, struct timer_range usual);
+void raft_retry_soon(struct raft *r);
 void raft_on_timeout_now(struct raft *r, const struct message *m);
+
+/* raft_prevote.c */
+bool raft_sticky(const struct raft *r);
+void raft_start_prevote(struct raft *r);
+void raft_on_prevote(struct raft *r, const struct message *m);
+void raft_on_prevote_reply(struct raft *r, const struct message *m);
+
+/* raft_eligibility.c */
+bool raft_may_stand(const struct raft *r);
+void raft_send_alive(struct raft *r, bool to_leader);
+void raft_alive_tick(struct raft *r);
+void raft_on_alive(struct raft *r, const struct message *m);
 
 /* raft_fetch.c */
 void raft_fetch_consider(struct raft *r, const struct message *refusal);
