@@ -190,6 +190,7 @@ void mp_follow(struct multipaxos *mp, uint32_t leader, uint64_t ballot, bool con
         mp->election_us = stand_us;
     }
     if (confirmed) {
+        learner_orphan(&mp->learner, log_last(mp->e.log));
         mp->led_by = leader;
         mp->candidate.tries = 0;
         mp->e.electing = false;

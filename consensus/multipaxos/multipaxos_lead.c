@@ -126,6 +126,7 @@ void mp_lead(struct multipaxos *mp)
     mp_lead_clear(mp);
     lead->ballot = c->ballot;
     lead->learn_to = u64_max(c->chosen_to, log_commit(e->log));
+    learner_orphan(&mp->learner, lead->learn_to);
     lead->first = lead->learn_to + 1;
     lead->next = lead->first;
     lead->unsent = lead->first;

@@ -6,6 +6,9 @@
  * the other gaps, which get the value that phase 1 finds or a no-op (Paxos Made Simple 3). The wait
  * is random, so that two nodes seldom do this at once. Safety does not depend on it.
  *
+ * Slots that came into use during the wait are left to their proposers, except for those of a peer
+ * that has fallen silent. Otherwise, a slot that it had only prepared would cost a second wait.
+ *
  * A proposer that has never heard of those slots runs into them one by one, and each slot that it
  * finishes restarts the wait. So a node also fills the gaps if the log only creeps through them.
  */

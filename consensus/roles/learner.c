@@ -26,6 +26,14 @@ void learner_note_commit(struct learner *n, const struct engine *e, const struct
     }
 }
 
+void learner_orphan(struct learner *n, uint64_t last)
+{
+    n->orphaned = last;
+    if (n->asked == 0) {
+        n->watch_index = 0; /* This ends a wait that has already begun. */
+    }
+}
+
 /* Bitmap by rank of the peers that this node hears, and that hear it. */
 static uint64_t linked(const struct learner *n, const struct engine *e)
 {
@@ -234,7 +242,7 @@ static uint64_t last_missing(const struct learner *n, const struct engine *e)
     uint64_t last = first_coming(n, e, peers) - 1;
     for (uint32_t r = 0; r < e->options.members.count; r++) {
         if ((peers >> r & 1) != 0 && n->peers[r].sending != 0) {
-            last = u64_min(last, u64_max(n->peers[r].commit, n->settled));
+            last = u64_min(last, u64_max(n->peers[r].commit, u64_max(n->settled, n->orphaned)));
         }
     }
     return last;
@@ -347,10 +355,11 @@ uint64_t learner_poll(struct learner *n, struct engine *e, int prefer)
          * our last question brought us here, go on without a pause. */
         bool flowing = n->watch_index != 0 && n->ask_us <= e->now_us && n->asked == 0;
         bool far = known - want >= e->options.inflight_max;
+        bool at_once = far || flowing || want <= n->orphaned;
         n->watch_index = want;
         n->tried = 0;
         n->asked = 0;
-        n->ask_us = far || flowing ? e->now_us : e->now_us + e->options.resend_us / 2;
+        n->ask_us = at_once ? e->now_us : e->now_us + e->options.resend_us / 2;
     }
     if (n->ask_us <= e->now_us && (engine_pulls(e) || !probe(n, e))) {
         ask(n, e, prefer);

@@ -59,7 +59,12 @@ struct learner {
     uint64_t settled;
     uint64_t settling;
     uint64_t settle_us;
+    uint64_t orphaned; /* No notice is expected for the slots up to here; see learner_orphan. */
 };
+
+/* The leader that proposed the slots up to `last` has been replaced, and will send no more notices.
+ * The learner therefore asks for those that are chosen at once, unless a peer is sending them. */
+void learner_orphan(struct learner *n, uint64_t last);
 
 /* The sender of a message knows that all up to `commit` is chosen. */
 void learner_note_commit(struct learner *n, const struct engine *e, const struct message *m);
