@@ -235,11 +235,18 @@ static void find_made(struct lin_problem *p, struct lin_effect *e)
     }
     for (size_t at = 0; e->act == ACT_APPEND && next_piece(e->text, &at, &piece);) {
         uint32_t newest = number_in(&p->by_end, hash64_mix(e->slot, piece));
+        if (newest == 0) {
+            /* No value that anybody asks for has this piece, so the append leaves LIN_OTHER
+             * whatever the slot held. As plain writes, all such appends are interchangeable. */
+            e->act = ACT_SET;
+            e->act_value = LIN_OTHER;
+            return;
+        }
         uint32_t count = 0;
-        for (uint32_t v = newest; v != 0 && v != LIN_NONE; v = p->values[v].same_end) {
+        for (uint32_t v = newest; v != LIN_NONE; v = p->values[v].same_end) {
             count++;
         }
-        e->makes = newest == 0 ? LIN_NONE : newest;
+        e->makes = newest;
         if (++pieces == 1 && at > e->text.size && count <= SAME_END_MAX) {
             return;
         }

@@ -269,6 +269,7 @@ struct shape {
     uint32_t values;
     uint64_t length_ns; /* short: all overlap; long: none */
     uint32_t unknown_percent;
+    bool unique_appends;
     uint32_t kinds[HIST_TXN + 1]; /* weights */
 };
 
@@ -306,6 +307,12 @@ static void draw_op(struct history *h, const struct shape *shape, struct rng *rn
     op->key = (uint32_t) rng_below(rng, shape->keys);
     if (op->kind == HIST_PUT || op->kind == HIST_CAS || op->kind == HIST_APPEND) {
         op->value = random_value(h, rng, shape->values);
+    }
+    if (op->kind == HIST_APPEND && shape->unique_appends && rng_chance(rng, 3, 4)) {
+        /* The piece that only this client appends stands alone, or beside a common one. */
+        const char text[] = {'a', ',', (char) ('A' + op->client), ',', 'b'};
+        size_t from = rng_chance(rng, 1, 4) ? 0 : 2;
+        op->value = history_value(h, text + from, (rng_chance(rng, 1, 4) ? 5 : 3) - from);
     }
     if (op->kind == HIST_CAS && rng_chance(rng, 3, 4)) {
         op->expected = random_value(h, rng, shape->values);
@@ -492,6 +499,33 @@ TEST(test_lincheck_small_histories_agree_with_every_order)
 TEST(test_lincheck_larger_histories_agree_with_every_set)
 {
     compare_many(first_seed() + 2000000, TRIES_LARGE, 6, 9, explained_by_some_set);
+}
+
+/* The checker treats an append that nobody has read as a write of an unknown value. A refused
+ * compare-and-swap or a delete may still depend on it, and an answered one must not vanish. */
+TEST(test_lincheck_unread_appends_agree_with_every_order)
+{
+    uint32_t wrong = 0;
+    for (uint32_t i = 0; i < TRIES_SMALL; i++) {
+        uint64_t seed = first_seed() + 3000000 + i;
+        uint32_t unexpected = 0;
+        struct rng rng;
+        rng_init(&rng, seed);
+        struct shape shape = random_shape(&rng, 3, 7);
+        shape.keys = 1 + i % 2;
+        shape.unique_appends = true;
+        shape.kinds[HIST_APPEND] += 6;
+        shape.kinds[HIST_GET] += 2;
+        struct history *h = random_history(&shape, &rng);
+        compare(h, explained_by_some_order, seed, &unexpected);
+        assert_int_equal(unexpected, 0);
+        falsify(h, &shape, &rng);
+        falsify(h, &shape, &rng);
+        compare(h, explained_by_some_order, seed, &wrong);
+        history_free(h);
+    }
+    print_message("%u of %u changed histories were wrong\n", wrong, TRIES_SMALL);
+    assert_in_range(wrong, TRIES_SMALL / 20, TRIES_SMALL / 2);
 }
 
 /* Too large for brute force, but right by the way they were made. */
