@@ -9,13 +9,28 @@
 /* Longest that may be set: far enough from 2^64 that 64-fold spreads and sums do not overflow. */
 #define TIMER_MAX_US (UINT64_MAX / 1024)
 
+struct timer_conflict timer_policy_conflict(const struct consensus_options *o)
+{
+    if (o->heartbeat_us >= o->election_us) {
+        return (struct timer_conflict) {&o->heartbeat_us, "below", &o->election_us};
+    }
+    if (o->backoff_min_us > o->backoff_max_us) {
+        return (struct timer_conflict) {&o->backoff_min_us, "at most", &o->backoff_max_us};
+    }
+    if (o->candidate_spread_us != 0 && o->candidate_us == 0) {
+        return (struct timer_conflict) {&o->candidate_spread_us, "allowed without",
+                                        &o->candidate_us};
+    }
+    return (struct timer_conflict) {NULL, NULL, NULL};
+}
+
 bool timer_policy_valid(const struct consensus_options *o)
 {
     if (o->election_us > TIMER_MAX_US || o->election_spread_us > TIMER_MAX_US ||
         o->candidate_us > TIMER_MAX_US || o->candidate_spread_us > TIMER_MAX_US) {
         return false;
     }
-    return o->candidate_us != 0 || o->candidate_spread_us == 0;
+    return timer_policy_conflict(o).setting == NULL;
 }
 
 struct timer_range timer_election_range(const struct consensus_options *o)

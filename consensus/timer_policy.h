@@ -29,6 +29,14 @@ struct timer_range {
     uint64_t spread_us;
 };
 
+/* Two settings that contradict each other. Both point into the options that were checked. */
+struct timer_conflict {
+    const uint64_t *setting; /* This is NULL if there is no conflict. */
+    const char *relation;    /* This completes "`setting` is not ... `other`". */
+    const uint64_t *other;
+};
+struct timer_conflict timer_policy_conflict(const struct consensus_options *o);
+
 /* Are the settings in order? Part of what consensus_new checks. */
 bool timer_policy_valid(const struct consensus_options *o);
 

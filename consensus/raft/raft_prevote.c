@@ -44,9 +44,9 @@ void raft_start_prevote(struct raft *r)
     r->leader = 0;
     r->granted = UINT64_C(1) << r->base.self_rank;
     r->refused = 0;
-    engine_trace(&r->base, (struct trace_event){.kind = TRACE_BECAME_CANDIDATE,
-                                                .epoch = r->term + 1,
-                                                .note = "pre-vote"});
+    engine_trace(&r->base, (struct trace_event) {.kind = TRACE_BECAME_CANDIDATE,
+                                                 .epoch = r->term + 1,
+                                                 .note = "pre-vote"});
     if (quorum_reached(&r->base.options.members, r->granted)) {
         raft_start_election(r, false);
         return;

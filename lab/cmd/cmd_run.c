@@ -241,6 +241,9 @@ static int run_points(const struct cmd_args *args, struct cmd_target target, str
         return run_engines(args, target, r, error);
     }
     int result = series_load(file, &series, error);
+    if (result == OK && series.points[0].point.warning[0] != '\0') {
+        (void) fprintf(stderr, "Warning: %s\n", series.points[0].point.warning);
+    }
     for (uint32_t i = 0; i < series.count && result >= 0; i++) {
         const struct scenario *s = &series.points[i];
         char *path = process_text("%s%s%s", file, scenario_is_point(s) ? "@" : "", s->point.value);

@@ -380,7 +380,7 @@ struct scenario_sites {
     uint8_t of_node[SCENARIO_NODES_MAX + 1]; /* by node: the index of its site, plus 1 */
 };
 
-enum { SCENARIO_VALUE_MAX = 24 };
+enum { SCENARIO_VALUE_MAX = 24, SCENARIO_WARNING_MAX = 320 };
 
 /* Where a scenario stands in its series (series/series.h). It is all zero without a series. */
 struct scenario_point {
@@ -388,9 +388,11 @@ struct scenario_point {
     uint32_t line;                      /* The first list is in this line. */
     uint32_t nodes_line;                /* A list of nodes is in this line, or none if it is 0. */
     bool has_faults;                    /* Some point of the series has faults. */
+    bool has_words;                     /* The axis has words such as "off" instead of numbers. */
     char value[SCENARIO_VALUE_MAX];     /* for example "300" */
     char label[2 * SCENARIO_VALUE_MAX]; /* for example "300 ms" */
     char axis[128];                     /* for example "election timeout, ms" */
+    char warning[SCENARIO_WARNING_MAX]; /* This is empty unless a list looks like a set of nodes. */
 };
 
 struct scenario {
@@ -480,6 +482,8 @@ void scenario_add(struct scenario *s, const struct scenario_step *step);
 
 /* Sets in *o what the options of the scenario say; the rest stays as it is. */
 void scenario_replica_options(const struct scenario *s, struct replica_options *o);
+/* Returns the option that sets this member of *o. There must be one. */
+enum scenario_option scenario_option_at(const struct replica_options *o, const void *member);
 
 /* The step that ends `step` after step->for_us, with what `leader` stood for then (`node`; not
  * looked at by steps of links). False: none does (its for_us is part of the step, or 0). */

@@ -2,11 +2,15 @@
  * scenario_check.c - is a scenario a possible one? Each number is within its bounds
  * (scenario_field.c); here is what depends on several of them, and on the steps before.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/text/parse.h"
+#include "consensus/timer_policy.h"
+#include "kv/replica/replica.h"
+#include "lab/scenario/scenario_hint.h"
 #include "lab/scenario/scenario_require.h"
 #include "lab/scenario/scenario_version.h"
 #include "lab/scenario/site.h"
@@ -53,34 +57,39 @@ static bool is_known_property(const char *name)
     return false;
 }
 
-/* Numbers that an option bounds. */
+/* Reports that a number does not stand in this relation to an option. */
+static int refuse_pair(const struct scenario *s, const char *what, uint64_t number,
+                       const char *relation, enum scenario_option other, struct buf *error)
+{
+    const char *word = scenario_option_words[other];
+    const struct field *f = field_find(scenario_fields, "option", bytes_str(word));
+    char has[FIELD_TEXT_MAX];
+    char limit[FIELD_TEXT_MAX];
+    field_number_text(f->unit, number, has);
+    field_text(f, s, limit);
+    if (s->options[other] == 0) {
+        return scenario_error(error, "%s: %s is not %s option %s", what, has, relation, word);
+    }
+    return scenario_error(error, "%s: %s is not %s option %s, %s", what, has, relation, word,
+                          limit);
+}
+
+/* Numbers that an option bounds. The engines say which of their timers go together. */
 static int check_limits(const struct scenario *s, struct buf *error)
 {
-    const struct {
-        const char *what;
-        uint64_t number;
-        const char *limit;
-        uint8_t option;
-        uint8_t unit;
-        uint8_t below; /* 1: not even the limit itself */
-    } limits[] = {
-        {"option heartbeat", s->options[OPTION_HEARTBEAT], "below option election", OPTION_ELECTION,
-         UNIT_TIME, 1},
-        {"option backoff-min", s->options[OPTION_BACKOFF_MIN], "at most option backoff-max",
-         OPTION_BACKOFF_MAX, UNIT_TIME, 0},
-        {"value", s->value.max, "at most option message-bytes", OPTION_MESSAGE_BYTES, UNIT_BYTES,
-         0},
-        {"value", s->value.max, "at most option call-bytes", OPTION_CALL_BYTES, UNIT_BYTES, 0},
-    };
-    for (uint32_t i = 0; i < ARRAY_SIZE(limits); i++) {
-        uint64_t most = s->options[limits[i].option];
-        if (limits[i].number + limits[i].below > most) {
-            char has[FIELD_TEXT_MAX];
-            char limit[FIELD_TEXT_MAX];
-            field_number_text(limits[i].unit, limits[i].number, has);
-            field_number_text(limits[i].unit, most, limit);
-            return scenario_error(error, "%s: %s is not %s, %s", limits[i].what, has,
-                                  limits[i].limit, limit);
+    static const enum scenario_option sizes[] = {OPTION_MESSAGE_BYTES, OPTION_CALL_BYTES};
+    struct replica_options o = {0};
+    scenario_replica_options(s, &o);
+    const struct timer_conflict c = timer_policy_conflict(&o.consensus);
+    if (c.setting != NULL) {
+        char what[FIELD_TEXT_MAX];
+        (void) snprintf(what, sizeof what, "option %s",
+                        scenario_option_words[scenario_option_at(&o, c.setting)]);
+        return refuse_pair(s, what, *c.setting, c.relation, scenario_option_at(&o, c.other), error);
+    }
+    for (uint32_t i = 0; i < ARRAY_SIZE(sizes); i++) {
+        if (s->value.max > s->options[sizes[i]]) {
+            return refuse_pair(s, "value", s->value.max, "at most", sizes[i], error);
         }
     }
     return OK;

@@ -483,9 +483,10 @@ static int read_value(struct reader *r, uint8_t unit, bool span, struct scenario
         cause = "";
     }
     if (!(span ? span_of(word, unit, value, &cause) : number_of(word, unit, &value->min, &cause))) {
-        return reader_bad(r, word, "%s%s is expected%s%s", NOTATIONS[unit].expected,
+        bool has_comma = memchr(word.data, ',', word.size) != NULL;
+        return reader_bad(r, word, "%s%s is expected%s%s%s", NOTATIONS[unit].expected,
                           span ? ", or two as in A..B or A+-B," : "", cause[0] == '\0' ? "" : "; ",
-                          cause);
+                          cause, has_comma ? "; a list of values needs braces, as in {3,5,7}" : "");
     }
     return OK;
 }

@@ -11,10 +11,14 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text/parse.h"
 #include "base/text/shell.h"
 #include "base/text/text.h"
 #include "base/text/unicode.h"
 #include "lab/scenario/scenario_field.h"
+#include "lab/scenario/scenario_step.h"
+
+enum { AXIS_NAME_MAX = 80 };
 
 struct value_list {
     struct bytes before, after; /* These are the parts of its line outside of its braces. */
@@ -34,10 +38,6 @@ static const struct {
     {"", "value", "value size"},          {"clients", "rate", "offered calls per second"},
     {"mix", "get", "gets in the mix"},    {"mix", "put", "puts in the mix"},
 };
-
-/* These units may be a word of their own. */
-static const char *const UNITS[] = {"us",  "ms",  "s",         "%",
-                                    "KiB", "MiB", "elections", "election-timeouts"};
 
 /* Returns the offset of the first of these characters, or the size of the text. */
 static size_t find(struct bytes text, size_t from, const char *characters)
@@ -85,6 +85,12 @@ static bool is_plain_number(const char *text)
     return decimal && !(digits[0] == '0' && isdigit(digits[1]));
 }
 
+static bool is_word(const char *text)
+{
+    return islower((unsigned char) text[0]) &&
+           text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-")] == '\0';
+}
+
 /* Returns whether a digit or a decimal point adjoins the braces. Two points make a range. */
 static bool is_inside_number(const struct value_list *list)
 {
@@ -102,52 +108,161 @@ static bool is_inside_number(const struct value_list *list)
 
 static int check_axis(const struct value_list *list, struct buf *error)
 {
+    bool words = is_word(list->values[0]);
     if (is_inside_number(list)) {
         return scenario_error(error, "write all digits of each number inside the list");
     }
-    if (list->bare_commas > 0 && list->bare_commas < list->count - 1) {
+    if (!words && list->bare_commas > 0 && list->bare_commas < list->count - 1) {
         return scenario_error(error, "only some commas of the list have a blank after them, so the "
                                      "others may be part of a number; write 1.5 or 1500, and space "
                                      "all commas alike");
     }
     for (uint32_t i = 0; i < list->count; i++) {
-        if (!is_plain_number(list->values[i])) {
-            return reader_bad(&(struct reader) {.error = error}, bytes_str(list->values[i]),
+        const char *value = list->values[i];
+        if (words ? !is_word(value) : !is_plain_number(value)) {
+            return reader_bad(&(struct reader) {.error = error}, bytes_str(value),
                               "the first list takes plain numbers with commas between them, and "
-                              "their unit follows it, as in {500,1000}ms");
+                              "their unit follows it, as in {500,1000}ms; or only words, as in "
+                              "{off,on}");
         }
         for (uint32_t k = 0; k < i; k++) {
-            if (strtod(list->values[k], NULL) == strtod(list->values[i], NULL)) {
-                return scenario_error(error, "the first list has %s twice", list->values[i]);
+            const char *earlier = list->values[k];
+            if (words ? strcmp(earlier, value) == 0
+                      : strtod(earlier, NULL) == strtod(value, NULL)) {
+                return scenario_error(error, "the first list has %s twice", value);
             }
         }
     }
     return OK;
 }
 
-static void name_axis(const struct value_list *list, struct scenario_point *p)
+/* Returns the unit that follows a list, with or without a blank, or else nothing. */
+static struct bytes unit_of(const struct value_list *list)
+{
+    const struct duration_format microseconds = {0, 1, PARSE_EXACT};
+    struct bytes rest = unicode_trim(list->after);
+    struct bytes unit = bytes_of(rest.data, find(rest, 0, ".+<,|# \t"));
+    char sample[FIELD_TEXT_MAX];
+    uint64_t number;
+    const char *cause;
+    (void) snprintf(sample, sizeof sample, "1000 %.*s", (int) unit.size, (const char *) unit.data);
+    bool is_measure = parse_duration(bytes_str(sample), microseconds, &number, &cause) == OK ||
+                      parse_size(bytes_str(sample), &number, &cause) == OK;
+    bool is_ratio = word_is(unit, "%") || word_is(unit, "ppm") || word_is(unit, "elections") ||
+                    bytes_has_prefix(unit, bytes_str("election-timeout"));
+    return rest.data == list->after.data || is_measure || is_ratio ? unit : bytes_str("");
+}
+
+/* Without a row in AXES, the words before the list name it, apart from `option` or `at 2s`. */
+static struct bytes default_name(const struct value_list *list)
 {
     struct reader r = {0};
-    struct bytes title = unicode_trim(list->before);
-    struct bytes unit = {list->after.data, 0};
     ERR_IGNORE(reader_split(&r, list->before)); /* The parser reports a line that is too long. */
     for (size_t i = 0; i < ARRAY_SIZE(AXES) && r.count > 0; i++) {
         if ((AXES[i].line[0] == '\0' || word_is(r.words[0], AXES[i].line)) &&
             word_is(r.words[r.count - 1], AXES[i].word)) {
-            title = bytes_str(AXES[i].title);
+            return bytes_str(AXES[i].title);
         }
     }
-    ERR_IGNORE(reader_split(&r, list->after));
-    for (size_t i = 0; i < ARRAY_SIZE(UNITS) && r.count > 0; i++) {
-        if (r.words[0].data == list->after.data || word_is(r.words[0], UNITS[i])) {
-            unit = bytes_of(r.words[0].data, find(r.words[0], 0, ".+<,"));
+    for (uint32_t i = 1; i < r.count; i++) {
+        if (reader_peek(&r, "option") ? i + 1 == r.count : scenario_word_begins_step(r.words[i])) {
+            size_t from = (size_t) (r.words[i].data - list->before.data);
+            return unicode_trim(bytes_after(list->before, from));
         }
     }
-    (void) snprintf(p->axis, sizeof p->axis, "%.*s%s%.*s", (int) u64_min(title.size, 80),
-                    (const char *) title.data, unit.size > 0 ? ", " : "", (int) unit.size,
+    return unicode_trim(list->before);
+}
+
+static void name_axis(const struct value_list *list, struct scenario_point *p)
+{
+    struct bytes name = default_name(list);
+    struct bytes unit = unit_of(list);
+    (void) snprintf(p->axis, sizeof p->axis, "%.*s%s%.*s", (int) u64_min(name.size, AXIS_NAME_MAX),
+                    (const char *) name.data, unit.size > 0 ? ", " : "", (int) unit.size,
                     (const char *) unit.data);
-    (void) snprintf(p->label, sizeof p->label, "%.23s%s%.*s", list->values[p->index],
-                    unit.size > 0 ? " " : "", (int) unit.size, (const char *) unit.data);
+    if (p->has_words) {
+        (void) snprintf(p->label, sizeof p->label, "\"%.23s\"", list->values[p->index]);
+    } else {
+        (void) snprintf(p->label, sizeof p->label, "%.23s%s%.*s", list->values[p->index],
+                        unit.size > 0 ? " " : "", (int) unit.size, (const char *) unit.data);
+    }
+}
+
+/* Reads the line `axis NAME`. `name` is empty unless an earlier line has set it. */
+static int read_axis(const struct reader *r, char name[AXIS_NAME_MAX + 1], struct buf *error)
+{
+    if (name[0] != '\0') {
+        return scenario_error(error, "`axis`: it is given twice");
+    }
+    const uint8_t *from = r->words[0].data + r->words[0].size;
+    struct bytes last = r->words[r->count - 1];
+    struct bytes text = unicode_trim(bytes_of(from, (size_t) (last.data - from) + last.size));
+    if (text.size > 1 && text.data[0] == '"' && find(text, 1, "\"") == text.size - 1) {
+        text = bytes_of(text.data + 1, text.size - 2);
+    }
+    if (text.size == 0 || text.size > AXIS_NAME_MAX) {
+        return scenario_error(error, "`axis`: a name of 1 to %d bytes is expected", AXIS_NAME_MAX);
+    }
+    (void) snprintf(name, AXIS_NAME_MAX + 1, "%.*s", (int) text.size, (const char *) text.data);
+    return OK;
+}
+
+/* The axis keeps its unit, unless the name has its own after a comma. */
+static void rename_axis(struct scenario_point *p, const char *name)
+{
+    const char *unit = strstr(name, ", ") == NULL ? strchr(p->label, ' ') : NULL;
+    char axis[sizeof p->axis];
+    (void) snprintf(axis, sizeof axis, "%s%s%.40s", name, unit != NULL ? "," : "",
+                    unit != NULL ? unit : "");
+    memcpy(p->axis, axis, sizeof axis);
+}
+
+/* Adds a line to `out`, with the word around each list repeated for all its values. Returns whether
+ * any list has several values. */
+static bool spell_out(struct bytes line, struct buf *out)
+{
+    struct value_list list = {0};
+    bool several = false;
+    for (size_t at = find(line, 0, "{"); at < line.size; at = find(line, 0, "{")) {
+        if (read_list(line, at, &list, NULL) != OK) {
+            return false;
+        }
+        ASSERT(list.count > 0);
+        size_t from = at;
+        while (from > 0 && strchr(" \t|", line.data[from - 1]) == NULL) {
+            from--;
+        }
+        size_t rest = find(list.after, 0, " \t|");
+        bool is_next_group = several && unicode_trim(list.before).size == 0;
+        text_add(out, "%s%.*s", is_next_group ? " |" : "", (int) from, (const char *) line.data);
+        for (uint32_t i = 0; i < list.count; i++) {
+            text_add(out, "%s%.*s%s%.*s", i > 0 ? " " : "", (int) (at - from),
+                     (const char *) line.data + from, list.values[i], (int) rest,
+                     (const char *) list.after.data);
+        }
+        several |= list.count > 1;
+        line = bytes_after(list.after, rest);
+    }
+    return several && buf_append(out, line.data, line.size) == OK;
+}
+
+/* A list reads like a set of nodes if its step would also take all the values side by side. Only
+ * one node can lead, so that is never what `transfer` means. */
+static void warn_of_set(struct bytes line, uint32_t number, struct scenario_point *p)
+{
+    struct buf text;
+    struct scenario s = {0};
+    buf_init(&text, SCENARIO_TEXT_MAX);
+    bool parses = spell_out(unicode_trim(bytes_of(line.data, find(line, 0, "#"))), &text) &&
+                  scenario_parse(buf_bytes(&text), &s, NULL) == OK;
+    if (parses && s.steps_count > 0 && s.steps[0].kind != STEP_TRANSFER) {
+        (void) snprintf(p->warning, sizeof p->warning,
+                        "The braces in line %u give each node a run of its own. For all of them at "
+                        "once, write `%.*s`.",
+                        number, (int) text.size, (const char *) text.data);
+    }
+    scenario_release(&s);
+    buf_release(&text);
 }
 
 /* The first list becomes the axis, and all others must be as long. */
@@ -158,6 +273,7 @@ static int take_list(const struct value_list *list, uint32_t line, struct scenar
         ASSERT(p->index < list->count);
         p->count = list->count;
         p->line = line;
+        p->has_words = is_word(list->values[0]);
         memcpy(p->value, list->values[p->index], sizeof p->value);
         name_axis(list, p);
         return check_axis(list, error);
@@ -203,15 +319,30 @@ static int expand_line(struct bytes line, uint32_t number, struct buf *out,
 static int expand(struct bytes text, struct buf *out, struct scenario_point *p, struct buf *error)
 {
     size_t before = error == NULL ? 0 : error->size;
+    char name[AXIS_NAME_MAX + 1] = "";
     buf_clear(out);
     for (uint32_t number = 1; text.size > 0; number++) {
         text_add(error, "line %u: ", number);
-        if (expand_line(unicode_next_line(&text), number, out, p, error) != OK) {
-            return ERR_INVALID;
+        struct bytes line = unicode_next_line(&text);
+        struct reader r = {0};
+        if (reader_split(&r, line) == OK && reader_peek(&r, "axis")) {
+            if (read_axis(&r, name, error) != OK) {
+                return ERR_INVALID;
+            }
+            line.size = 0;
+        }
+        if (p->warning[0] == '\0') {
+            warn_of_set(line, number, p);
+        }
+        if (expand_line(line, number, out, p, error) != OK) {
+            return scenario_error(error, "%s%s", p->warning[0] != '\0' ? ". " : "", p->warning);
         }
         if (error != NULL) {
             buf_truncate(error, before);
         }
+    }
+    if (name[0] != '\0') {
+        rename_axis(p, name);
     }
     return OK;
 }
@@ -290,6 +421,7 @@ static int pick(const char *file, struct series *s, const char *value, struct bu
         if (strcmp(s->points[i].point.value, value) == 0) {
             struct scenario *only = xmalloc(sizeof *only);
             scenario_copy(only, &s->points[i]);
+            only->point.warning[0] = '\0'; /* Whoever names a point knows about the series. */
             series_release(s);
             *s = (struct series) {only, 1};
             return OK;

@@ -3,7 +3,7 @@
  *
  * These are the points of a series. All lists advance together, and the first one is the axis.
  * FILE@5 names the point at which the axis has the value 5. Braces in a comment or in the name of a
- * site are not a list.
+ * site are not a list. The line `axis NAME` names the axis.
  */
 #ifndef SYNOD_LAB_SCENARIO_SERIES_SERIES_H
 #define SYNOD_LAB_SCENARIO_SERIES_SERIES_H
