@@ -1,5 +1,5 @@
 # run-tests: long
-"""Runs the command blocks of the README as they are pasted, and checks what their comments say.
+"""Runs the command blocks of the README line by line, and checks what their comments say.
 
 They use fixed ports, so each case has a network namespace of its own. Their `make` builds nothing, and `make test`
 is left out because it runs the tests.
@@ -10,6 +10,7 @@ import os
 import re
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -18,7 +19,15 @@ from synod_cluster import OK, PATIENCE, REFUSED, ROOT, SYNOD, Skip, wait_for
 
 BLOCKS = re.findall(r"^```(\w*)\n(.*?)^```", Path(ROOT, "README.md").read_text(), re.M | re.S)
 START, BREAK, COMPARE = (block.replace("\\\n", "").splitlines() for kind, block in BLOCKS if kind != "text")
+BEFORE, AFTER = next(block for _, block in BLOCKS if block.startswith("SLOT")).split("\n\n")
 UNKNOWN = 4
+TYPING = 1.5  # A person takes this many seconds between two lines, in which an isolated leader steps down.
+
+
+def like(picture):
+    """Returns a pattern for the rows of a printed log, with any slots and terms."""
+    rows = [" +".join(map(re.escape, row.split())) for row in picture.splitlines()[1:]]
+    return "(?s)" + r" *\n.*".join(re.sub(r"(?<!=)\d+", r"\\d+", row) for row in rows)
 
 
 class Terminal:
@@ -31,9 +40,10 @@ class Terminal:
         options = {"capture_output": True, "text": True, "timeout": 20 * PATIENCE}
         return subprocess.run([*self.enter, line], cwd=self.folder, env=self.env, check=False, **options)
 
-    def paste(self, lines, expected):
+    def paste(self, lines, expected, pause=0):
         """`expected` has the exit codes and a pattern for the output of each line with a comment, by that comment."""
         for line in lines:
+            time.sleep(pause)
             comment = line.partition("# ")[2]
             codes, pattern = expected.pop(comment) if comment else ({OK}, "")
             result = self.run(line)
@@ -87,7 +97,6 @@ def test_start_a_cluster_and_break_it(terminal, engine, nodes):
             "Basic Paxos refuses: it has no leader": ({REFUSED}, "") if engine == "paxos" else ({OK}, r"n1\) leads"),
             "the logs differ, as below": ({OK}, r"(?m)^ +\d+ .*     \S+ put color=blue|\((open|promised .*)\)"),
             "n1 soon takes over the majority's log": ({OK}, "put color=blue"),  # test_log.py waits for that.
-            "n1 is now a minority": ({OK}, ""),
             "fails: n1 has no quorum": ({REFUSED, UNKNOWN}, ""),
             "the others still serve": ({OK}, "^OK\n$"),
             "asks for n1's stale copy: red": ({OK}, "red\n$"),
@@ -95,7 +104,10 @@ def test_start_a_cluster_and_break_it(terminal, engine, nodes):
             "blue": ({OK}, "blue\n$"),
             "names the missing node": ({REFUSED}, r"problem: n\d: unreachable"),
         }
-        terminal.paste(START[1:-1] + BREAK, starting | breaking)
+        if first == START[0]:
+            breaking["the logs differ, as below"] = ({OK}, like(BEFORE))
+            breaking["n1 soon takes over the majority's log"] = ({OK}, like(AFTER))
+        terminal.paste(START[1:-1] + BREAK, starting | breaking, TYPING if first == START[0] else 0)
         if engine == "raft":
             assert terminal.run("build/synod get size --count-only").stdout == "0\n"
         if first == START[0]:
