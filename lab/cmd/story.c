@@ -104,6 +104,13 @@ static uint64_t pause_us(const struct story *story, const struct run_result *r)
     return has_probes(story) ? (uint64_t) story->measured->values[MEASURE_PAUSE] : r->gap_us;
 }
 
+/* Returns ">" if the run has ended before this duration did, or "". */
+static const char *bound(const struct story *story, enum measure measure)
+{
+    const struct measured *m = story->measured;
+    return m != NULL && (m->unfinished & MEASURE_BIT(measure)) != 0 ? ">" : "";
+}
+
 static void print_leaders(const struct story *story, const struct run_result *r, FILE *out)
 {
     char gap[REPORT_TIME_MAX];
@@ -114,8 +121,10 @@ static void print_leaders(const struct story *story, const struct run_result *r,
         (void) fprintf(out, "  leaders    %" PRIu64 " elected%s", r->counts[COUNT_LEADERS],
                        r->counts[COUNT_CHANGES] > 0 ? " or appointed" : "");
     }
-    (void) fprintf(out, "; longest time without an answered write: %s\n",
-                   r->counts[COUNT_WRITES_OK] == 0 ? "always" : gap);
+    const char *sign = bound(story, has_probes(story) ? MEASURE_PAUSE : MEASURE_GAP);
+    bool never = r->counts[COUNT_WRITES_OK] == 0;
+    (void) fprintf(out, "; longest time without an answered write: %s%s\n", never ? "" : sign,
+                   never ? "always" : gap);
     if (!has_probes(story) && story->target->path != NULL) {
         (void) fprintf(out, "             without probes, that includes clients that were idle or "
                             "cut off\n");
@@ -144,13 +153,15 @@ static void explain_downtime(const struct story *story, const struct run_result 
 static void print_downtime(const struct story *story, const struct run_result *r, FILE *out)
 {
     char total[REPORT_TIME_MAX] = "none";
+    const char *sign = "";
     if (story->measured == NULL || story->measured->outcome == OUTCOME_SKIPPED) {
         return;
     }
     if (story->measured->values[MEASURE_DOWN] > 0) {
         report_time((uint64_t) story->measured->values[MEASURE_DOWN], total);
+        sign = bound(story, MEASURE_DOWN);
     }
-    (void) fprintf(out, "  downtime   %s, %s\n", total,
+    (void) fprintf(out, "  downtime   %s%s, %s\n", sign, total,
                    story->measured->estimated ? "as an estimate from the clients' calls"
                    : story->real && r->probes > 0
                        ? "measured with probes, which may have slowed the clients"

@@ -84,6 +84,7 @@ static void run(const void *input, struct outcome *o)
     }
     if (outcome_is_measured(m->outcome)) {
         set_values(m, o->values);
+        o->unfinished = m->unfinished;
     }
     scenario_release(&scenario);
 }
@@ -113,6 +114,7 @@ STATIC_ASSERT(sizeof(struct measured) % sizeof(double) == 0, "outcomes lie one a
 static void count_trial(struct compare_cell *cell, const struct measured *m)
 {
     cell->count++;
+    cell->unfinished |= m->unfinished;
     cell->red += outcome_is_red(m->outcome);
     cell->undecided += m->undecided;
     cell->missed += m->outcome == OUTCOME_MISSED && !m->undecided;
@@ -183,7 +185,7 @@ static void survey(struct comparison *c, struct compare_cell *cell)
     }
 }
 
-/* The counts of a put do not depend on the seed or the world, so one simulated run gives them. */
+/* The counts of a call do not depend on the seed or the world, so one simulated run gives them. */
 static int count_costs(struct comparison *c)
 {
     const struct compare_options *o = c->options;
@@ -192,12 +194,13 @@ static int count_costs(struct comparison *c)
     experiment_init(&c->costs, &cost_kind, &c->cost_options);
     for (uint32_t e = 0; e < o->engines_count; e++) {
         const struct engine_ops *engine = o->engines[e];
-        for (const struct situation_put *put = situation_puts;
-             put->title != NULL && engine != &etcd_engine; put++) {
+        for (const struct situation_call *call = situation_calls;
+             call->title != NULL && engine != &etcd_engine; call++) {
             const struct cost cost = {.engine = engine,
-                                      .nodes = put->nodes,
-                                      .leader = put->at_leader && engine_has_leader(engine)};
-            experiment_add(&c->costs, &cost, 1, engine_name(engine), "%s", put->title);
+                                      .nodes = call->nodes,
+                                      .gets = call->is_get,
+                                      .leader = call->at_leader && engine_has_leader(engine)};
+            experiment_add(&c->costs, &cost, 1, engine_name(engine), "%s", call->title);
         }
     }
     return c->costs.count > 0 ? experiment_run(&c->costs) : OK;

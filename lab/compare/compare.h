@@ -57,6 +57,7 @@ struct compare_cell {
     uint32_t voids; /* trials that missed a `require` line; they are wrong, too */
     uint32_t missing; /* trials in which something of the script never happened */
     double offered, unsent; /* the operations of a `rate` in all trials, and those never sent */
+    uint64_t unfinished;    /* This set of measures has only a lower bound in some trial. */
     bool unequal; /* The script's trials, on all engines, lost different numbers of nodes. */
     const char *unchecked; /* the `expect` lines that a trial has skipped; NULL: none */
     const char *why_skipped;
@@ -67,7 +68,7 @@ struct compare_cell {
 struct comparison {
     const struct compare_options *options;
     struct experiment e;        /* measures are those of measure.h */
-    struct experiment costs;    /* of situation_puts; empty without the standard situations */
+    struct experiment costs;    /* of situation_calls; empty without the standard situations */
     struct experiment_options cost_options;
     struct compare_cell *cells; /* scripts * engines */
     bool stopped;               /* progress said so: there may be fewer trials */
@@ -90,6 +91,17 @@ const struct measured *compare_trial(const struct comparison *c, const struct co
 
 /* Returns the mean of the trials, or NAN if one of them has no value. */
 double compare_mean(const struct comparison *c, const struct compare_cell *cell, uint32_t measure);
+
+static inline bool compare_is_unfinished(const struct compare_cell *cell, uint32_t measure)
+{
+    return (cell->unfinished & MEASURE_BIT(measure)) != 0;
+}
+
+/* Returns what stands before a figure of the cell: ">" for a lower bound, or "". */
+static inline const char *compare_bound(const struct compare_cell *cell, uint32_t measure)
+{
+    return compare_is_unfinished(cell, measure) ? ">" : "";
+}
 
 /* Returns whether the clients left out enough of their `rate` to change a p99. */
 static inline bool compare_lacks_clients(const struct compare_cell *cell)

@@ -61,6 +61,7 @@ static void put_measure(struct json *j, const struct comparison *c, const struct
         json_double(j, fields[i].name, fields[i].value);
     }
     json_bool(j, "sure", s.sure); /* to 95 %, that the median is from low to high */
+    json_u64(j, "unfinished", samples.unfinished);
     json_begin_array(j, "samples");
     for (uint32_t i = 0; i < c->options->run.trials; i++) {
         const struct measured *m = compare_trial(c, cell, i);
@@ -270,9 +271,12 @@ static void put_script(struct json *j, const struct comparison *c, uint32_t scri
     json_u64(j, "members", scenario_founders(&s->scenario));
     json_u64(j, "warm_up_us", warm_up_us(c, script));
     if (scenario_is_point(&s->scenario)) {
+        const struct scenario_point *point = &s->scenario.point;
         json_begin_object(j, "series");
-        put_text(j, "axis", s->scenario.point.axis);
-        json_double(j, "value", strtod(s->scenario.point.value, NULL));
+        put_text(j, "axis", point->axis);
+        json_double(j, "value", point->has_words ? point->index : strtod(point->value, NULL));
+        put_text(j, "word", point->has_words ? point->value : "");
+        put_text(j, "warning", point->warning);
         put_text(j, "latency", measure_word(situation_measure(o, s, MEASURE_MAJORITY_PUT)));
         json_end_object(j);
     }
@@ -365,7 +369,15 @@ static void csv_trial(const struct comparison *c, const struct compare_cell *cel
             (void) fprintf(out, ",%s", !ended ? "" : m->estimated ? "yes" : "no");
         }
     }
-    (void) fprintf(out, ",%s\r\n", cell->script->scenario.point.value);
+    (void) fprintf(out, ",%s,", cell->script->scenario.point.value);
+    const char *blank = "";
+    for (uint32_t i = 0; i < MEASURES && outcome_is_measured(m->outcome); i++) {
+        if ((m->unfinished & MEASURE_BIT(i)) != 0 && !isnan(m->values[i])) {
+            (void) fprintf(out, "%s%s", blank, measure_word(i));
+            blank = " ";
+        }
+    }
+    (void) fputs("\r\n", out);
 }
 
 void compare_csv(const struct comparison *c, FILE *out)
@@ -375,7 +387,7 @@ void compare_csv(const struct comparison *c, FILE *out)
     for (uint32_t i = 0; i < MEASURES; i++) {
         (void) fprintf(out, ",%s%s", measure_word(i), i == MEASURE_SLOW ? ",down_estimated" : "");
     }
-    (void) fputs(",series_value\r\n", out);
+    (void) fputs(",series_value,unfinished\r\n", out);
     for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
         for (uint32_t t = 0; t < o->run.trials; t++) {
             csv_trial(c, &c->cells[i], compare_trial(c, &c->cells[i], t), out);

@@ -98,7 +98,9 @@ static void set_down(const struct comparison *c, const struct compare_cell *cell
     if (only_missed) {
         experiment_text(&c->e, &down, value, verdict);
     }
-    struct table_cell *to = table_set(t, at, "%s%s", verdict, only_missed ? " (missed)" : "");
+    const char *bound = only_missed ? compare_bound(cell, MEASURE_DOWN) : "";
+    struct table_cell *to =
+        table_set(t, at, "%s%s%s", bound, verdict, only_missed ? " (missed)" : "");
     to->value = only_missed ? value : to->value;
     char *command = compare_cell_command(c, cell);
     to->tone = tone;

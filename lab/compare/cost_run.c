@@ -32,7 +32,7 @@ static bool make_scenario(const void *input, const struct outcome *o, struct sce
     const struct cost *c = input;
     scenario_init(s, c->engine, o->seed);
     memset(s->mix, 0, sizeof s->mix);
-    s->mix[SCENARIO_OP_PUT] = 1;
+    s->mix[c->gets ? SCENARIO_OP_GET : SCENARIO_OP_PUT] = 1;
     s->nodes = c->nodes;
     if (c->load_clients > 0) {
         s->length_us = LOAD_US;
@@ -206,6 +206,9 @@ static void run_calm(const struct cost *c, const struct scenario *s, struct outc
     close_write(&m);
     for (uint32_t i = 0; i < COST_RATE; i++) {
         o->values[i] /= m.writes; /* NAN: there was none */
+    }
+    if (c->gets) { /* A leader confirms a get with heartbeats, which the count leaves out. */
+        o->values[COST_MESSAGES] = NAN;
     }
     if (sim.red) {
         (void) snprintf(o->failure, sizeof o->failure, "%s: %.120s", sim.property, sim.text);

@@ -18,6 +18,7 @@ struct cost {
     const struct engine_ops *engine;
     uint32_t nodes;
     bool leader; /* counted are the writes for which the leader was asked; else the others */
+    bool gets;   /* The client reads instead, and only trips and syncs are meaningful. */
     /* Processes under load; the values are of so many bytes. 0: the simulator. */
     uint32_t load_clients;
     uint32_t load_bytes;

@@ -243,6 +243,7 @@ struct samples experiment_samples(const struct experiment *e, const char *rows, 
                 n.most_setting = s;
             }
             n.values[n.count++] = value;
+            n.unfinished += measure < 64 && (o->unfinished >> measure & 1) != 0;
             n.weight += o->weight;
             n.sum += o->weight * value;
         }

@@ -43,6 +43,7 @@ struct outcome {
     double weight;     /* in means: how many cases the trial stands for */
     char failure[160]; /* the property that was violated; "": none */
     double *values;    /* of each measure; NAN: it does not apply, or it never came */
+    uint64_t unfinished; /* Bit k says that the run ended too soon, so value k is a lower bound. */
     void *more;        /* more_size bytes of the kind's own, zeroed */
 };
 
@@ -159,6 +160,7 @@ struct samples {
     double *values; /* free them */
     size_t count;
     uint32_t trials;                    /* that count, with a number or not */
+    uint32_t unfinished;                /* This many of the numbers are lower bounds. */
     double weight, sum;                 /* of the numbers: for the mean */
     const struct setting *most_setting; /* of the largest number; NULL: there is none */
     const struct outcome *most;

@@ -58,7 +58,7 @@ void experiment_cell(const struct experiment *e, const char *rows, const char *c
     struct samples s = experiment_samples(e, rows, columns, n->measure);
     double value = samples_value(&s, n);
     experiment_text(e, n, value, text);
-    struct table_cell *cell = table_set(t, at, "%s", text);
+    struct table_cell *cell = table_set(t, at, "%s%s", s.unfinished > 0 ? ">" : "", text);
     cell->value = value;
     if (n->good_max != 0 && !isnan(value)) {
         cell->tone = value > n->good_max ? TONE_BAD : TONE_GOOD;

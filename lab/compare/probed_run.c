@@ -50,6 +50,8 @@ static void combine(struct record *first, struct record *second, struct measured
         measure_record(second, probed);
         for (size_t i = 0; i < ARRAY_SIZE(taken); i++) {
             m->values[taken[i]] = probed->values[taken[i]];
+            m->unfinished &= ~MEASURE_BIT(taken[i]);
+            m->unfinished |= probed->unfinished & MEASURE_BIT(taken[i]);
         }
         m->estimated = false;
         free(probed);
@@ -67,6 +69,9 @@ void probed_measure(struct record *first, struct measured *ret_measured)
         measure_record(first, ret_measured);
         ret_measured->estimated = false; /* The clients leave no gap for a probe. */
         ret_measured->values[MEASURE_PAUSE] = (double) gap_us;
+        if ((ret_measured->unfinished & MEASURE_BIT(MEASURE_DOWN)) != 0) {
+            ret_measured->unfinished |= MEASURE_BIT(MEASURE_PAUSE);
+        }
     } else {
         struct record second;
         record_init(&second, &probed, false);
@@ -81,5 +86,8 @@ void probed_measure(struct record *first, struct measured *ret_measured)
     if (!ret_measured->estimated && values[MEASURE_DOWN] > 0 &&
         values[MEASURE_FIRST_COMMIT] > (double) probed.options[OPTION_HEARTBEAT]) {
         values[MEASURE_SLOW] = fmax(values[MEASURE_SLOW], values[MEASURE_FIRST_COMMIT]);
+        if ((ret_measured->unfinished & MEASURE_BIT(MEASURE_FIRST_COMMIT)) != 0) {
+            ret_measured->unfinished |= MEASURE_BIT(MEASURE_SLOW);
+        }
     }
 }

@@ -164,11 +164,15 @@ static void set_numbers(struct match *m, const struct situation *s, const struct
 {
     char means[SIDES][TABLE_NUMBER_MAX];
     char difference[TABLE_NUMBER_MAX];
+    bool unfinished[SIDES];
     for (uint32_t side = 0; side < SIDES; side++) {
         double mean = side == 0 ? p->mean_a : p->mean_b;
-        char *command = compare_cell_command(m->c, compare_cell(m->c, s->script, m->engines[side]));
+        const struct compare_cell *trials = compare_cell(m->c, s->script, m->engines[side]);
+        char *command = compare_cell_command(m->c, trials);
+        unfinished[side] = compare_is_unfinished(trials, s->measure);
         value_text(m, s, mean, means[side]);
-        struct table_cell *cell = table_set(m->table, COLUMN_MEANS + side, "%s", means[side]);
+        struct table_cell *cell = table_set(m->table, COLUMN_MEANS + side, "%s%s",
+                                            compare_bound(trials, s->measure), means[side]);
         cell->value = mean;
         table_replay(cell, "%s", command);
         free(command);
@@ -179,15 +183,20 @@ static void set_numbers(struct match *m, const struct situation *s, const struct
     if (isnan(p->low)) {
         return;
     }
+    uint32_t winner = (p->difference < 0) != (s->measure == MEASURE_THROUGHPUT) ? 0 : 1;
+    if (unfinished[winner]) { /* A lower bound can lose, but not win. */
+        table_set(m->table, COLUMN_VERDICT, "not compared: a run ended too soon")->tone = TONE_WARN;
+        return;
+    }
     set_interval(m, s, p);
     note_result(m, s, p);
     if (!p->shown) {
         (void) table_set(m->table, COLUMN_VERDICT, "no difference shown");
         return;
     }
-    uint32_t winner = (p->difference < 0) != (s->measure == MEASURE_THROUGHPUT) ? 0 : 1;
     value_text(m, s, p->difference, difference);
-    (void) table_set(m->table, COLUMN_VERDICT, "%s wins by %s", m->titles[winner], difference);
+    (void) table_set(m->table, COLUMN_VERDICT, "%s wins by %s%s", m->titles[winner],
+                     unfinished[1 - winner] ? ">" : "", difference);
 }
 
 static void add_row(struct match *m, const struct situation *s)

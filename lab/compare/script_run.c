@@ -80,10 +80,12 @@ static double completed_us(const struct record *r)
     return done ? (double) (last_us - from_us) : NAN;
 }
 
-static void take_values(const struct record *r, double *values)
+static void take_values(const struct record *r, struct outcome *o)
 {
+    double *values = o->values;
     struct measured *m = xmalloc(sizeof *m);
     measure_record(r, m);
+    o->unfinished = m->unfinished;
     memcpy(values, m->values, sizeof m->values);
     memcpy(values + SCRIPT_SITES, m->sites, sizeof m->sites);
     for (uint32_t i = 0; i < u64_min(m->buckets, SCRIPT_RATES_COUNT); i++) {
@@ -127,7 +129,7 @@ static int execute(const struct scenario *s, const struct script_run *run, struc
     } else if (result->counts[COUNT_UNDECIDED] > 0) {
         (void) snprintf(o->failure, sizeof o->failure, "the linearizability checker gave up");
     } else if (err == OK) {
-        take_values(&record, o->values);
+        take_values(&record, o);
     }
     record_release(&record);
     return err;
@@ -188,7 +190,8 @@ static bool set_difference(const struct experiment *e, const struct script_row *
     struct samples raft = experiment_samples(e, "raft", row->column, row->measure);
     struct samples paxos = experiment_samples(e, "multipaxos", row->column, row->measure);
     bool paired = raft.count == raft.trials && paxos.count == paxos.trials &&
-                  raft.count == paxos.count && raft.count > 0;
+                  raft.count == paxos.count && raft.count > 0 &&
+                  raft.unfinished + paxos.unfinished == 0;
     struct stats_paired d =
         stats_paired(raft.values, paxos.values, paired ? raft.count : 0, comparisons);
     uint32_t at = t->columns_count - 1;

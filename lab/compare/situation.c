@@ -54,10 +54,11 @@ static const struct row {
     {"slow-disk-of-the-leader", "Disks are slow", MEASURE_PUT_P99, SITUATION_OTHER, NULL},
 };
 
-const struct situation_put situation_puts[] = {{"3 nodes, at leader", 3, true},
-                                               {"3 nodes, at follower", 3, false},
-                                               {"5 nodes, at leader", 5, true},
-                                               {0}};
+const struct situation_call situation_calls[] = {{"put at leader of 3", 3, .at_leader = true},
+                                                 {"put at follower of 3", 3, .at_leader = false},
+                                                 {"put at leader of 5", 5, .at_leader = true},
+                                                 {"get at follower of 5", 5, .is_get = true},
+                                                 {0}};
 
 static bool is_wanted(const struct row *row, const struct compare_options *o)
 {

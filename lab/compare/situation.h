@@ -14,13 +14,14 @@
  * user's script also has its downtime and its latency in the whole run. */
 enum { SITUATION_MEASURES = 4, SITUATIONS_MAX = (SITUATION_MEASURES + 2) * COMPARE_SCRIPTS_MAX };
 
-/* The puts whose costs the standard screen counts. An entry without a title ends them. */
-struct situation_put {
+/* The calls whose costs the standard screen counts. An entry without a title ends them. */
+struct situation_call {
     const char *title;
     uint32_t nodes;
     bool at_leader;
+    bool is_get;
 };
-extern const struct situation_put situation_puts[];
+extern const struct situation_call situation_calls[];
 
 enum situation_kind {
     SITUATION_PLAIN, /* This is a row of the standard screen. */

@@ -94,7 +94,7 @@ function answerParts(data) {
         : course && {...course, title: `Throughput in "${first.name}"`};
     return [(!standard || verdict[1] !== "good") && badge, ...plots, answer.summary,
             picture && {...picture, height: OPENING_HEIGHT},
-            {kind: "list", items}, answer.costs && {...answer.costs, title: "What one put costs"},
+            {kind: "list", items}, answer.costs && {...answer.costs, title: "What one call costs"},
             answer.tails, answer.extensions && {kind: "text", text: answer.extensions},
             loadsChart(answer.loads, "", simulated),
             loadsChart(answer.narrow_loads, " on links of 10 Mbit/s", simulated),
@@ -116,7 +116,8 @@ function winners(data) {
 function downTime(data, row, engine) {
     const {value} = row[2 + engine];
     const down = data.scripts.find(s => s.name === row[1].text).engines[engine].measures.down_us;
-    return value === undefined ? [null] : [value, down.median_low, down.median_high];
+    return value === undefined ? [null]
+        : [value, down.median_low, down.median_high, ...down.unfinished ? [true] : []];
 }
 
 function downTimeNote(data, engines) {
@@ -225,7 +226,7 @@ function measureCell(cell, word, unit) {
     const text = key => measureText(unit, m[key]);
     const count = m.samples.filter(sample => sample !== null).length;
     return value === null ? {text: "–"} : {
-        text: measureText(unit, value), value, replay: cell.replay,
+        text: (m.unfinished ? ">" : "") + measureText(unit, value), value, replay: cell.replay,
         tone: worst ? (value > 0 ? "bad" : "good") : undefined,
         details: worst || count < 2 ? undefined
             : `median of ${count} in ${text("median_low")} to ${text("median_high")} ` +
@@ -274,7 +275,8 @@ function scriptCharts(data, script) {
         kind: "steps", title, x: {title: data.measures[word].title, time: true, log: true},
         y: {title: "share of trials", min: 0, max: 1},
         about: "Cumulative distribution. A line ends below 1 if the event never happened in some " +
-               "trials.",
+               "trials." + (cells.some(cell => cell.measures[word].unfinished)
+                   ? " Some runs ended too soon, so their times are only lower bounds." : ""),
         series: series(({measures: {[word]: {samples}}}) => samples.filter(s => s !== null)
             .sort((a, b) => a - b)
             .flatMap((s, i) => [...i === 0 ? [[s, 0]] : [], [s, (i + 1) / samples.length]]))

@@ -10,7 +10,8 @@
  * Times are microseconds; x of a bar is the number of its group, and bars lie on their side. A y of
  * null is missing, and one of "Infinity" never came: both break a line, and the bar of the latter
  * goes to the end. Each colour has a sign of its own, so that a chart can be read without colour.
- * A series with "crosses" has neither a line nor a band. An axis may list its "ticks".
+ * A series with "crosses" has neither a line nor a band. An axis may list its "ticks", and
+ * have "names" for the values 0, 1, ... A fifth value of true says that y is only a lower bound.
  * A logarithmic axis draws a 0 only if it has "zero_at"; the CSV and the tooltip still say 0.
  * Chart.js has no marks, whiskers or values on bars: we add them.
  */
@@ -34,12 +35,12 @@ const DASHES = [[], [6, 4], [9, 3, 2, 3], [2, 3]];
 function pointsOf(series) {
     return series.points.map(point => {
         const [x, y, low, high] = [0, 1, 2, 3].map(i => Number(point[i] ?? NaN));
-        return {x, y, low, high};
+        return {x, y, low, high, bound: point[4] ? ">" : ""};
     });
 }
 
 function valueText(axis, value) {
-    return axis.time ? duration(value) : number(value);
+    return axis.names?.[value] ?? (axis.time ? duration(value) : number(value));
 }
 
 /* The numbers of a chart as a table: for CSV, and for a page without Chart.js. */
@@ -47,12 +48,13 @@ function chartTable(data) {
     const column = (axis, title) => ({title: title + (axis.time ? " (us)" : ""), numbers: true});
     const cell = value => ({text: isNaN(value) ? "" : String(value)});
     const bars = data.kind === "bars";
+    const names = bars ? data.groups : data.x.names;
     const ranges = data.series.some(s => s.points.some(point => point.length > 2));
     return {
         columns: [{title: "series"}, bars ? {title: "group"} : column(data.x, data.x.title),
                   ...[data.y.title, ...ranges ? ["low", "high"] : []].map(t => column(data.y, t))],
         rows: data.series.flatMap(s => pointsOf(s).map(p => [
-            {text: s.name}, bars ? {text: data.groups[p.x]} : cell(p.x),
+            {text: s.name}, names ? {text: names[p.x]} : cell(p.x),
             ...[p.y, ...ranges ? [p.low, p.high] : []].map(cell)]))
     };
 }
@@ -86,7 +88,8 @@ function scaleOf(axis, values, count, tight) {
         grid: {color: "faint", drawBorder: false, tickLength: 4},
         ticks: {maxTicksLimit: count, maxRotation: 0, includeBounds: false, padding: 4,
                 precision: most - from > 2 && seen.every(Number.isInteger) ? 0 : undefined,
-                callback: v => v === 0 ? "0" : axis.time ? duration(v, TICK) : TICK(v)}
+                callback: v => axis.names?.[v] ??
+                    (v === 0 ? "0" : axis.time ? duration(v, TICK) : TICK(v))}
     };
     let ticks;
     if (axis.log) {
@@ -142,7 +145,7 @@ function clip(text, width, font = SMALL) {
 function rangeText(axis, p) {
     const range = p.low <= p.high
         ? ` (${valueText(axis, p.low)} to ${valueText(axis, p.high)})` : "";
-    return valueText(axis, p.y) + range;
+    return p.bound + valueText(axis, p.y) + range;
 }
 
 /* ---- Lines ---- */
@@ -294,7 +297,7 @@ function drawBarEnds({ctx, chartArea: area, scales}, data, set, {point: p, y: do
         strokes(ctx, "bg 0.75", 3.4, [], ...whisker);
         strokes(ctx, "ink", 1.3, [], ...whisker);
     }
-    write(ctx, valueText(data.y, p.y), Math.max(at(p.y), at(p.high), at(0)) + 5, y);
+    write(ctx, p.bound + valueText(data.y, p.y), Math.max(at(p.y), at(p.high), at(0)) + 5, y);
 }
 
 function bars(data, width) {

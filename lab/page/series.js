@@ -7,10 +7,11 @@
  * @typedef {{engine: string, obstacle?: string, caveat?: string,
  *            measures: Record<string, Record<string, number>>}} SeriesCell
  * @typedef {{path: string, engines: SeriesCell[],
- *            series?: {axis: string, value: number, latency: string}}} SeriesPoint
+ *            series?: {axis: string, value: number, latency: string, word?: string,
+ *                      warning?: string}}} SeriesPoint
  * @typedef {{trials: number, scripts: SeriesPoint[],
  *            measures: Record<string, {title: string, unit: string}>}} SeriesData
- * @typedef {{points: number[][]}} SeriesLine
+ * @typedef {{colour: number, points: number[][]}} SeriesLine
  */
 
 /* Positive values that differ by such a factor get a logarithmic axis. Above a linear x, it takes
@@ -32,14 +33,17 @@ function needsLog(values, ratio = LOG_RATIO) {
  */
 function engineSeries(scripts, e, word) {
     const {engine} = scripts[0].engines[e];
+    /** @param {SeriesCell} cell */
+    const caveatOf = cell =>
+        [cell.caveat, cell.measures[word].unfinished && "lower bound"].filter(Boolean).join(", ");
     /** @param {string} caveat */
     const pointsWith = caveat => scripts.map(({series: {value}, engines: {[e]: cell}}) => {
         const m = cell.measures[word];
-        return cell.obstacle || cell.caveat !== caveat || m.mean === null ? [value, null]
+        return cell.obstacle || caveatOf(cell) !== caveat || m.mean === null ? [value, null]
             : [value, m.mean, Math.max(m.mean_low ?? m.min, 0), m.mean_high ?? m.max];
     });
-    const caveats = new Set(scripts.map(script => script.engines[e].caveat).filter(Boolean));
-    return [lineOf(engine, pointsWith(undefined)),
+    const caveats = new Set(scripts.map(script => caveatOf(script.engines[e])).filter(Boolean));
+    return [lineOf(engine, pointsWith("")),
             ...[...caveats].map(caveat => ({
                 ...lineOf(engine, pointsWith(caveat).filter(([, y]) => y !== null)),
                 name: `${titleOf(engine)}, ${caveat}`, crosses: true}))];
@@ -61,6 +65,7 @@ function seriesChart(data, scripts, [word, name = data.measures[word].title]) {
     const series = scripts[0].engines.flatMap((_, e) => engineSeries(scripts, e, word));
     const heights = series.flatMap(heightsOf);
     const values = scripts.map(script => script.series.value);
+    const names = Object.fromEntries(scripts.map(({series: point}) => [point.value, point.word]));
     const logX = needsLog(values);
     const log = needsLog(heights, logX ? LOG_RATIO : SEMI_LOG_RATIO);
     const at = logX ? values.map(Math.log) : values;
@@ -69,8 +74,10 @@ function seriesChart(data, scripts, [word, name = data.measures[word].title]) {
         kind: "line", title: `${name[0].toUpperCase()}${name.slice(1)} by ${axis.split(", ")[0]}`,
         about: data.trials === 1 ? "Each point is one run." : `Means of ${data.trials} runs, with ` +
             (data.trials < 6 ? "their range." : "their 95 % confidence intervals."),
-        x: {title: axis, log: logX, min: values[0], max: values.at(-1),
-            ticks: crowded ? undefined : values},
+        x: scripts[0].series.word
+            ? {title: axis, min: values[0] - 0.5, max: values.at(-1) + 0.5, ticks: values, names}
+            : {title: axis, log: logX, min: values[0], max: values.at(-1),
+               ticks: crowded ? undefined : values},
         y: {title: unit === "rate" ? `${name}, operations per second` : name,
             time: unit === "us", log, min: log ? undefined : 0},
         marks: scripts.flatMap(({series: {value}, engines}) => engines.filter(c => c.obstacle)
@@ -80,25 +87,31 @@ function seriesChart(data, scripts, [word, name = data.measures[word].title]) {
 }
 
 /**
- * Returns how much the lines of a chart rise or fall, each as a share of its height.
+ * Returns how much the lines of a chart rise or fall, each as a share of its height. An engine's
+ * crosses count as part of its line.
  * @param {{series: SeriesLine[]}} chart
  */
 function changeOf(chart) {
-    return chart.series.map(heightsOf)
+    return [...new Set(chart.series.map(line => line.colour))]
+        .map(colour => chart.series.filter(line => line.colour === colour).flatMap(heightsOf))
         .reduce((sum, ys) => sum + (1 - Math.min(...ys) / Math.max(...ys) || 0), 0);
 }
 
 /**
- * Of the main measures, the one that the list changes most comes first.
+ * Of the main measures, the one that the list changes most comes first. The pause is among
+ * them only if runs often had downtime, because otherwise it may be just the spacing of the probes.
  * @param {SeriesData} data
  * @param {SeriesPoint[]} scripts
  */
 function chartsOfSeries(data, scripts) {
     const {latency} = scripts[0].series;
     const calls = latency === "majority_p50_us" ? "call" : "put";
-    const main = [["pause_us"], ["catch_up_us"], [latency, `median ${calls}`], ["throughput"]];
+    const main = [["catch_up_us"], [latency, `median ${calls}`], ["throughput"]];
     const tails = [[latency.replace("p50", "p99"), `p99 ${calls}`],
                    ["majority_failed_percent", "failed calls (%)"]];
+    const outages = scripts.some(({engines}) => engines.some(({measures}) =>
+        measures.down_us.p75 > 0 || measures.pause_us.unfinished));
+    (outages ? main : tails).unshift(["pause_us"]);
     const shown = [...main, ...tails].map(([word]) => word);
     const others = Object.keys(data.measures).filter(w => !shown.includes(w)).map(w => [w]);
     /** @param {string[][]} rows */
@@ -116,7 +129,9 @@ function seriesParts(data) {
     return files.flatMap(file => {
         const scripts = points.filter(script => fileOf(script) === file)
             .sort((a, b) => a.series.value - b.series.value);
+        const {warning} = scripts[0].series;
         return scripts.length < 2 ? [] : [files.length > 1 && {kind: "command", text: file},
+                                          warning && {kind: "badges", items: [[warning, "warn"]]},
                                           ...chartsOfSeries(data, scripts)];
     });
 }

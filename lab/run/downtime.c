@@ -199,6 +199,7 @@ struct downtime downtime_measure(const struct record *r)
     for (size_t i = 0; from_us < end_us; i++) {
         uint64_t to_us = u64_max(from_us, i < count ? u64_min(calls[i].end_us, end_us) : end_us);
         d.longest_gap_us = u64_max(d.longest_gap_us, to_us - from_us);
+        d.last = (struct gap) {from_us, to_us, 0};
         if (to_us - from_us > (fixed_us != 0 ? fixed_us : options[OPTION_HEARTBEAT])) {
             size_t before = (size_t) u64_min(i, DOWNTIME_NEIGHBOURS);
             uint64_t latency_us =
@@ -207,6 +208,7 @@ struct downtime downtime_measure(const struct record *r)
             if (fixed_us != 0 ||
                 to_us - from_us > options[OPTION_HEARTBEAT] + DOWNTIME_FACTOR * latency_us) {
                 d.total_us += to_us - from_us;
+                d.last.down_us = to_us - from_us;
                 d.windows++;
                 up_us = to_us;
             }

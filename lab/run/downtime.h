@@ -42,6 +42,7 @@ struct downtime {
     uint64_t total_us;
     uint32_t windows;
     uint64_t longest_gap_us; /* whether it was downtime or not */
+    struct gap last;         /* The end of the measurement has closed this gap. */
 };
 
 /* Applies the rule for runs with probes. */

@@ -54,6 +54,15 @@ enum measure_unit measure_unit(uint32_t measure)
     return (enum measure_unit) NAMES[measure].unit;
 }
 
+STATIC_ASSERT(MEASURES <= 64, "a set of measures has a bit for each");
+
+static void mark_unfinished(struct measured *m, uint32_t measure, bool unfinished)
+{
+    if (unfinished) {
+        m->unfinished |= MEASURE_BIT(measure);
+    }
+}
+
 /* Latencies: as HDR histograms, small numbers exactly. */
 
 static uint32_t latency_bucket(uint64_t us)
@@ -218,7 +227,8 @@ static bool is_write(const void *ctx, const struct logged_call *call)
     return call->writes;
 }
 
-static double slow_period_us(const struct record *r, uint64_t fault_us, uint64_t next_us)
+static double slow_period_us(const struct record *r, struct measured *m, uint64_t fault_us,
+                             uint64_t next_us)
 {
     const struct call_filter before = {.to_us = r->faults.spans[0].from_us, .accepts = is_write};
     size_t count;
@@ -247,13 +257,16 @@ static double slow_period_us(const struct record *r, uint64_t fault_us, uint64_t
             until_us = u64_max(until_us, u64_min(call->end_us, record_end_us(r)));
         }
     }
+    bool still_slow = lead > 0 && lead_max - lead < DOWNTIME_NEIGHBOURS;
+    mark_unfinished(m, MEASURE_SLOW, still_slow && next_us == record_end_us(r));
     return (double) (until_us - fault_us);
 }
 
 /* A fault's slow period ends at the latest when a new fault follows a time without any. If no write
  * was answered after the fault with the longest wait, there is no first commit. */
-static void find_worst_fault(const struct record *r, double *values)
+static void find_worst_fault(const struct record *r, struct measured *m)
 {
+    double *values = m->values;
     const struct fault_span *spans = r->faults.spans;
     uint64_t next_us = record_end_us(r);
     double commit_us = NAN;
@@ -266,8 +279,9 @@ static void find_worst_fault(const struct record *r, double *values)
             unanswered_us = (double) record_end_us(r) - (double) at_us;
         } else {
             commit_us = fmax(commit_us, (double) (answer_us - at_us));
+            mark_unfinished(m, MEASURE_FIRST_COMMIT, answer_us > record_end_us(r));
         }
-        values[MEASURE_SLOW] = fmax(values[MEASURE_SLOW], slow_period_us(r, at_us, next_us));
+        values[MEASURE_SLOW] = fmax(values[MEASURE_SLOW], slow_period_us(r, m, at_us, next_us));
         if (i > 0 && spans[i - 1].to_us < at_us) {
             next_us = at_us;
         }
@@ -325,6 +339,46 @@ static void note_gap(const struct record *r, struct measured *m, const struct ga
     }
 }
 
+/* Every run ends in a gap. Returns whether this one may be the beginning of a longer outage. */
+static bool is_open_outage(const struct record *r, const struct gap *last, double longest_us)
+{
+    uint64_t gap_us = last->to_us - last->from_us;
+    bool is_longest = gap_us > 0 && (double) gap_us >= longest_us;
+    if (r->faults.count == 0) {
+        return is_longest && last->down_us > 0; /* A lossy network always has short outages. */
+    }
+    uint64_t fault_us = r->faults.spans[r->faults.count - 1].from_us;
+    bool has_fault = last->from_us <= fault_us && fault_us < last->to_us;
+    return is_longest || has_fault || last->down_us > 0;
+}
+
+/* After an outage, the final healing answers the calls that still wait. A latency is unfinished if
+ * it may be that of such a call, and one that has waited for much of the outage. */
+static void mark_latencies(const struct record *r, const struct gap *outage, struct measured *m)
+{
+    static const enum measure latencies[] = {
+        MEASURE_LATENCY_P50,  MEASURE_LATENCY_P99,      MEASURE_LATENCY_MAX,
+        MEASURE_FAULT_PUT,    MEASURE_MAJORITY_PUT,     MEASURE_MAJORITY_PUT_P99,
+        MEASURE_MAJORITY_CALL, MEASURE_MAJORITY_CALL_P99,
+#define X(name, word) MEASURE_##name##_P50, MEASURE_##name##_P99,
+        SCENARIO_OP_MAP(X)
+#undef X
+    };
+    uint64_t late_us = outage->to_us - (outage->to_us - outage->from_us) / 4;
+    double least_us = INFINITY;
+    for (size_t i = 0; i < r->calls.count; i++) {
+        const struct logged_call *call = &r->calls.calls[i];
+        bool waited = call->start_us < late_us && call->end_us > outage->to_us;
+        if (waited && call_is_answered(call) && call->kind != SCENARIO_OP_LOCAL) {
+            least_us = fmin(least_us, (double) (call->end_us - call->start_us));
+        }
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(latencies); i++) {
+        mark_unfinished(m, latencies[i], m->values[latencies[i]] >= least_us);
+    }
+}
+
+/* The latencies must be known. */
 static void find_gaps(const struct record *r, struct measured *m)
 {
     size_t count;
@@ -332,6 +386,9 @@ static void find_gaps(const struct record *r, struct measured *m)
     for (size_t i = 0; i < count; i++) {
         note_gap(r, m, &gaps[i]);
     }
+    struct gap last = count > 0 ? gaps[count - 1] : (struct gap) {0};
+    bool open = is_open_outage(r, &last, m->values[MEASURE_GAP]);
+    mark_unfinished(m, MEASURE_GAP, open);
     free(gaps);
     m->estimated = r->scenario->probes != SWITCH_ON;
     m->values[MEASURE_PAUSE] = NAN;
@@ -340,6 +397,14 @@ static void find_gaps(const struct record *r, struct measured *m)
         m->values[MEASURE_PAUSE] = m->estimated ? NAN : (double) d.longest_gap_us;
         m->values[MEASURE_DOWN] = (double) d.total_us;
         m->values[MEASURE_WINDOWS] = d.windows;
+        last = d.last;
+        open = is_open_outage(r, &last, (double) d.longest_gap_us);
+    }
+    mark_unfinished(m, MEASURE_PAUSE, open && !m->estimated);
+    mark_unfinished(m, MEASURE_DOWN, open);
+    if (open && last.down_us > 0) {
+        mark_unfinished(m, MEASURE_SLOW, true);
+        mark_latencies(r, &last, m);
     }
 }
 
@@ -536,10 +601,10 @@ void measure_record(const struct record *r, struct measured *m)
     find_latencies(r, m);
     fill_buckets(r, m);
     find_configurations(r, m);
-    find_gaps(r, m);
-    find_worst_fault(r, m->values);
+    find_worst_fault(r, m);
     m->values[MEASURE_FAULT_PUT] = fault_put_us(r);
     find_majority_calls(r, m->values);
+    find_gaps(r, m);
     m->values[MEASURE_CATCH_UP] = catch_up_longest_us(&r->catch_up);
     m->values[MEASURE_UNSENT] = r->scenario->rate == 0 ? NAN : (double) counted(r, COUNT_MISSED);
     m->values[MEASURE_LEADERS] = NAN;

@@ -10,6 +10,10 @@
  * A run that turns red before its faults are over is measured until then; what it lost is NAN, as
  * nothing was read back, unless some of it shows.
  *
+ * The end of the measurement heals all faults and stops the load. A duration that was not over by
+ * then keeps its number, but is *unfinished*: a longer run could make it grow. Only detect,
+ * elect and catch_up are NAN instead.
+ *
  *     ok            operations whose last call was answered, also by a lost compare-and-swap. One
  *                   that its client abandoned on purpose is neither ok, failed nor unknown
  *     unanswered    calls that were refused or timed out
@@ -103,6 +107,9 @@ enum measure {
     MEASURE_BY_KIND = MEASURE_SLOW - 2 * SCENARIO_OPS, /* the first latency of a kind of call */
 };
 
+/* A set of measures has this bit for each. */
+#define MEASURE_BIT(measure) (UINT64_C(1) << (measure))
+
 enum measure_unit { MEASURE_UNIT_COUNT, MEASURE_UNIT_TIME, MEASURE_UNIT_RATE };
 
 const char *measure_word(uint32_t measure);
@@ -141,6 +148,7 @@ struct measured {
     char evidence[RUN_EVIDENCE_SIZE]; /* see struct run_result */
     uint64_t writes, reads;  /* acknowledged writes, and linearizable reads until `length` */
     double values[MEASURES]; /* NAN: does not apply */
+    uint64_t unfinished;     /* This set of measures has only lower bounds. */
     double sites[SITE_VALUES];
     uint64_t bucket_us;
     uint32_t buckets;              /* used */

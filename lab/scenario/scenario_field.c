@@ -483,10 +483,13 @@ static int read_value(struct reader *r, uint8_t unit, bool span, struct scenario
         cause = "";
     }
     if (!(span ? span_of(word, unit, value, &cause) : number_of(word, unit, &value->min, &cause))) {
-        bool has_comma = memchr(word.data, ',', word.size) != NULL;
+        /* A single comma inside a time or a size is more likely part of the number. */
+        const uint8_t *comma = memchr(word.data, ',', word.size);
+        bool is_list = comma != NULL && (unit == UNIT_COUNT || comma == word.data + word.size - 1 ||
+                                         comma != memrchr(word.data, ',', word.size));
         return reader_bad(r, word, "%s%s is expected%s%s%s", NOTATIONS[unit].expected,
                           span ? ", or two as in A..B or A+-B," : "", cause[0] == '\0' ? "" : "; ",
-                          cause, has_comma ? "; a list of values needs braces, as in {3,5,7}" : "");
+                          cause, is_list ? "; a list of values needs braces, as in {3,5,7}" : "");
     }
     return OK;
 }

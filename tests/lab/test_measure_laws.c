@@ -200,3 +200,42 @@ TEST(test_laws_a_repeated_fault_leaves_out_the_time_between)
 {
     for_each_fault(repeat);
 }
+
+/* The fault never ends. Unless it names its nodes otherwise, it hits all of them. */
+static void end_during_the_fault(struct sample *s)
+{
+    static const enum measure outages[] = {MEASURE_PAUSE, MEASURE_DOWN, MEASURE_GAP,
+                                           MEASURE_FIRST_COMMIT, MEASURE_SLOW};
+    s->calm.probes = SWITCH_ON;
+    s->calm.warm_up_us = s->fault.at_us;
+    s->calm.length_us = s->fault.at_us + AGAIN_US;
+    s->fault.a = s->fault.a != 0 ? SCENARIO_NODE_ALL : 0;
+    s->fault.for_us = s->fault.for_us != 0 ? UINT64_C(3) * AGAIN_US : 0;
+    const struct measured brief = run(s, NULL);
+    s->calm.length_us += AGAIN_US;
+    const struct measured longer = run(s, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(outages); i++) {
+        bool marked = (brief.unfinished & MEASURE_BIT(outages[i])) != 0;
+        /* A longer run may also meet a slightly longer gap by chance. */
+        if (!marked && longer.values[outages[i]] > brief.values[outages[i]] + ELECTION_US) {
+            expect_same(s, outages[i], &brief, &longer);
+        }
+    }
+}
+
+TEST(test_laws_an_unmarked_outage_does_not_grow_with_the_run)
+{
+    for_each_fault(end_during_the_fault);
+}
+
+static void end_after_the_fault(struct sample *s)
+{
+    s->calm.probes = SWITCH_ON;
+    /* The clients' last gap can be their longest by chance. */
+    assert_int_equal(run(s, NULL).unfinished & ~MEASURE_BIT(MEASURE_GAP), 0);
+}
+
+TEST(test_laws_an_outage_that_has_ended_is_not_marked)
+{
+    for_each_fault(end_after_the_fault);
+}

@@ -176,6 +176,26 @@ def test_a_series_opens_with_plots_of_the_numbers_in_its_table():
             assert "one-way delay, ms" in saved(page, f"synod-median-put-by-one-way-delay.{ending}")
 
 
+def test_a_series_of_words_has_its_names_a_warning_and_crosses():
+    lines = "axis <b>lost</b> node\nlength 1400ms warm-up 1s\nclients 4\nat 1s isolate {follower,leader}\n"
+    expect(sim("compare", write("who.fault", lines), "-e", "raft", "--trials", 2, "-o", path("who")), GREEN)
+    for page in views(path("who.html")):
+        page.find(".badge", "isolate follower leader")
+        [chart] = (c for c in check(page, load("who")) if c["y"]["title"] == "longest pause")
+        assert chart["title"] == "Longest pause by <b>lost</b> node" and not page.all("b")
+        line, bound = chart["series"]
+        assert line["points"][1] == [1, None] and bound["crosses"] and bound["points"][0][0] == 1
+        assert '"Raft, lower bound",leader,' in saved(page, "synod-longest-pause-by-b-lost-b-node.csv")
+        assert ">follower<" in saved(page, "synod-longest-pause-by-b-lost-b-node.svg")
+
+
+def test_a_series_does_not_open_with_the_spacing_of_its_probes():
+    lines = "length 3s warm-up 2s\nclients 1 think 200ms probes on\nmix put 1\noption heartbeat {20,100}ms\n"
+    expect(sim("compare", write("idle.fault", lines), "-e", "raft", "--trials", 2, "-o", path("idle")), GREEN)
+    for page in views(path("idle.html")):
+        assert [chart["y"]["title"] for chart in check(page, load("idle"))].index("longest pause") > 0
+
+
 def test_compare_has_each_script_on_demand():
     data = compared()
     cells = data["scripts"][0]["engines"]

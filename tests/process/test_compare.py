@@ -223,8 +223,10 @@ def test_every_standard_situation_has_its_numbers():
         cell["measures"][word]["median"] for word in ("pause_us", "majority_failed_percent", "majority_put_p50_us")
         for cell in scripts["standard-leader-cut-off"]["engines"]]
     assert all(0 < cell["value"] < 100e3 for cell in rows[0][1:4]), rows[0]  # A pause has no threshold.
-    assert re.search(r"\n3 nodes, at leader +2 +1 +1 +10 +6 +6 +2 +1 +1\n", r.stdout), r.stdout
-    assert re.search(r"\n5 nodes, at leader +2 +1 +1 +20 +12 +12 +2 +1 +1\n", r.stdout), r.stdout
+    assert re.search(r"\nput at leader of 3 +2 +1 +1 +10 +6 +6 +2 +1 +1\n", r.stdout), r.stdout
+    assert re.search(r"\nput at leader of 5 +2 +1 +1 +20 +12 +12 +2 +1 +1\n", r.stdout), r.stdout
+    assert re.search(r"\nget at follower of 5 +1 +2 +2 +- +- +- +0 +0 +0\n", r.stdout), r.stdout
+    assert "The election timeout is 500 ms. A kill costs less" in " ".join(r.stdout.split())
     with open(path("s.csv"), encoding="utf-8") as f:
         assert ",slow_us,down_estimated,fault_put_p50_us," in f.readline()
     for match in data["verdicts"]:

@@ -26,7 +26,7 @@ def test_each_point_is_the_script_with_its_values(flags):
     file = write("my series.fault", BRIEF + "network delay {1, 2.5}ms # {\nnodes {3,5}\n")
     screen, points = compare(file, "--trials", 2, *flags)
     rows = list(csv.reader(Path(path("series.csv")).read_text().splitlines()))
-    assert [row[-1] for row in rows] == ["series_value"] + ["1"] * 6 + ["2.5"] * 6
+    assert [row[-2] for row in rows] == ["series_value"] + ["1"] * 6 + ["2.5"] * 6
     assert [(p["series"]["axis"], p["series"]["value"]) for p in points] == [("one-way delay, ms", x) for x in (1, 2.5)]
     assert "\n2.5 " in screen and "throughput" in screen and "p99" in screen
     assert max(len(line) for line in screen.splitlines() if not line.startswith("wrote")) <= 80
@@ -51,6 +51,16 @@ def test_run_checks_every_point_and_other_commands_list_them():
 @pytest.mark.parametrize(
     ("lines", "cause"),
     [
+        ("nodes 3,5,7", r"line 3: .*braces, as in \{3,5,7\}"),
+        ("nodes 3, 5, 7", "line 3: .*needs braces"),
+        ("option pre-vote {off,off}", "line 3: .*twice"),
+        ("option pre-vote {off,1}", "line 3: .*only words"),
+        ("option candidate-spread {0,5}ms", "candidate-spread: 5ms is not allowed without option candidate"),
+        ("axis size", "line 3: .*the script needs one"),
+        ("axis\nseed {1,2}", "line 3: .*1 to 80 bytes"),
+        (f"axis {'x' * 81}\nseed {{1,2}}", "line 3: .*1 to 80 bytes"),
+        ("axis a\naxis b\nseed {1,2}", "line 4: .*twice"),
+        ("at 1s partition {1} | {2,3}", r"line 3: .*write `at 1s partition 1 \| 2 3`"),
         ("nodes {3,5", "line 3: the braces do not match"),
         ("nodes 3}", "line 3: the braces do not match"),
         ("nodes {3,{5}}", "line 3: the braces do not match"),
@@ -89,6 +99,64 @@ def test_a_bad_list_is_refused_before_anything_runs(lines, cause):
 def test_a_list_may_have_blanks_or_stand_in_a_range(line, meant):
     point = write("s.fault", BRIEF + line) + ("@0" if "{0}" in line else "@2")
     expect(sim("run", point, "-e", "raft", "--print"), GREEN, meant)
+
+
+@pytest.mark.parametrize(
+    ("lines", "axis"),
+    [
+        ("at 1s disk follower slow {2,4}", "disk follower slow"),
+        ("at 1s disk 1 slow {2,4} for 1s\naxis slowdown of {a} disk # why", "slowdown of {a} disk"),
+        ('axis "Verzögerung"\nnetwork delay {1,2} ms', "Verzögerung, ms"),
+        ("axis delay, milliseconds\nnetwork delay {1,2}ms", "delay, milliseconds"),
+        ("network rate {1,2} GiB", "network rate, GiB"),
+        ("network rate {1,2} MB", "network rate, MB"),
+        ("option pre-vote {off,on}", "pre-vote"),
+    ],
+)
+def test_the_axis_has_a_name_and_a_unit(lines, axis):
+    screen, points = compare(write("s.fault", BRIEF + lines), "-e", "raft", "--trials", 1)
+    assert [point["series"]["axis"] for point in points] == [axis] * 2 and "Warning" not in screen
+
+
+@pytest.mark.parametrize(
+    ("step", "together"),
+    [
+        ("crash {1, 2, 3} for 100ms", "crash 1 2 3 for 100ms"),
+        ("isolate follower{1,2}", "isolate follower1 follower2"),
+        ("crash {leader,follower}", "crash leader follower"),
+        ("disk {1,2} slow 2 # {", "disk 1 2 slow 2"),
+        ("partition {1,2}|rest", "partition 1 2|rest"),
+        ("partition {1,2} {3,4}", "partition 1 2 | 3 4"),
+        ("transfer {1,2,3}", None),
+        ("crash 1 for {1,2}s", None),
+    ],
+)
+def test_a_list_that_reads_as_a_set_of_nodes_gets_a_warning(step, together):
+    file = write("s.fault", f"{BRIEF}nodes 5\nat 1200ms {step}\n")
+    screen, points = compare(file, "-e", "raft", "--trials", 1)
+    for text in screen, points[0]["series"]["warning"], expect(sim("run", file, "-e", "raft", "-q"), GREEN).stderr:
+        assert re.findall("at once, write `at 1200ms (.*?)`", " ".join(text.split())) == [together] * bool(together)
+
+
+def test_a_pause_that_outlasts_the_run_is_marked_and_cannot_win():
+    lines = "length 1400ms warm-up 800ms\nclients 4 sticky on\naxis lost nodes\nseed {1,2}\n"
+    file = write("s.fault", lines + "at 1s isolate {leader,all}\n")
+    screen, points = compare(file, "-e", "paxos,raft", "--trials", 6)
+    assert re.search(r"\n1 +\*?\d+ +>\d+ .*\n2 +>\d+ +>\d+ ", screen) and "with >" in " ".join(screen.split()), screen
+    pauses = [cell["measures"]["pause_us"] for point in points for cell in point["engines"]]
+    assert [pause["unfinished"] for pause in pauses] == [0, 6, 6, 6] and 390e3 < pauses[1]["mean"] < 450e3
+    rows = csv.DictReader(Path(path("series.csv")).read_text().splitlines())
+    assert ["pause_us" in row["unfinished"].split() for row in rows] == [False] * 6 + [True] * 18
+    rows = json.loads(Path(path("series.json")).read_text())["verdicts"][0]["rows"]
+    one, both = (row[2]["text"] for row in rows if row[1]["text"] == "longest pause")
+    assert one.startswith("Basic Paxos wins by >") and both == "not compared: a run ended too soon"
+    expect(sim("run", file + "@1", "-e", "raft"), GREEN, r"answered write: >\d+ms\n +downtime +>")
+
+
+def test_one_range_of_pauses_gives_all_engines_of_its_row_a_range():
+    file = write("s.fault", "length 2500ms warm-up 500ms\nclients 2 timeout 100ms\nmix get 1\nat 1s isolate leader\n")
+    screen, _ = compare(file, "-e", "paxos,raft", "--trials", 10)
+    assert re.search(r"\ns +\*\d+-\d+ +\d+-\d+ ", screen), screen
 
 
 def test_lists_are_read_after_decoding_and_comments():

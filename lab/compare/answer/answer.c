@@ -242,8 +242,9 @@ static void set_mean(const struct comparison *c, const struct situation *s, uint
     double value = compare_mean(c, cell, s->measure);
     experiment_text(&c->e, &mean, value, text);
     struct table_cell *to =
-        table_set(t, column, "%s%s%s%s", screen_mark(signs[engine]), signs[engine] != 0 ? " " : "",
-                  text, cell->missed > 0 ? " (missed)" : "");
+        table_set(t, column, "%s%s%s%s%s", screen_mark(signs[engine]),
+                  signs[engine] != 0 ? " " : "", compare_bound(cell, s->measure), text,
+                  cell->missed > 0 ? " (missed)" : "");
     to->value = value;
     if (cell->missed > 0) {
         to->tone = TONE_BAD;
@@ -345,12 +346,21 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
     }
     width = c->options->engines_count <= 3 ? (uint32_t) u64_min(width, SCREEN_COLUMNS) : width;
     screen_faults(r, &t);
-    print_table(&t, out, width, colour);
     if (standard) {
+        table_text(&t, out, width, colour);
+        table_release(&t);
         screen_costs(c, &t);
-        print_table(&t, out, width, colour);
     }
+    print_table(&t, out, width, colour);
     buf_init(&text, TEXT_MAX);
+    for (uint32_t s = 0; s < c->options->scripts_count; s++) {
+        const struct scenario_point *point = &c->options->scripts[s].scenario.point;
+        if (point->index == 0 && point->warning[0] != '\0') {
+            text_add(&text, "Warning: %s ", point->warning);
+        }
+    }
+    print_sentences(buf_bytes(&text), out, width);
+    buf_clear(&text);
     say_throughput(r, &text);
     table_paragraph(buf_bytes(&text), out, width);
     for (enum note note = 0; note < NOTES; note++) {
@@ -467,6 +477,7 @@ void answer_json(const struct comparison *c, const struct ranking *r, struct jso
     table_release(&t);
     if (situation_is_standard(c->options)) {
         screen_costs(c, &t);
+        table_note(&t, "Messages include the one that tells each node that a put was chosen.");
         table_json(&t, j, "costs");
         table_release(&t);
     }

@@ -135,8 +135,28 @@ static bool pause_range(const struct comparison *c, const struct compare_cell *c
     }
     ret_ms[0] = rough_ms(least_us);
     ret_ms[1] = rough_ms(most_us);
+    if (most_us - least_us < RANGE_US || ret_ms[0] == ret_ms[1]) { /* Rounding would distort it. */
+        ret_ms[0] = round(least_us / 1000);
+        ret_ms[1] = round(most_us / 1000);
+    }
     return cell->count >= RANGE_RUNS_MIN &&
            most_us - least_us >= fmax(RANGE_US, least_us * RANGE_PERCENT / 100);
+}
+
+/* A range cannot be compared with a mean, so a row has ranges for all engines or for none. A point
+ * keeps the means that its plot shows, and an unfinished pause has no upper end. */
+static bool shows_ranges(const struct comparison *c, uint32_t script)
+{
+    bool varies = false;
+    for (uint32_t e = 0; e < c->options->engines_count; e++) {
+        const struct compare_cell *cell = compare_cell(c, script, e);
+        double range_ms[2];
+        if (compare_is_unfinished(cell, MEASURE_PAUSE)) {
+            return false;
+        }
+        varies |= ranking_obstacle(c, cell).word == NULL && pause_range(c, cell, range_ms);
+    }
+    return varies && !scenario_is_point(&c->options->scripts[script].scenario);
 }
 
 static void add_engine(const struct ranking *r, const struct situation *s, uint32_t engine,
@@ -162,10 +182,11 @@ static void add_engine(const struct ranking *r, const struct situation *s, uint3
         }
         double mean = compare_mean(c, cell, g.measure);
         double range_ms[2];
-        struct table_cell *to = set_number(t, column, &g, mean, mark);
-        /* A point keeps the mean that its plot shows. */
-        bool may_be_range = g.measure == MEASURE_PAUSE && !isnan(mean) && !is_point;
-        if (may_be_range && pause_range(c, cell, range_ms)) {
+        char marks[TABLE_NUMBER_MAX];
+        (void) snprintf(marks, sizeof marks, "%s%s", mark, compare_bound(cell, g.measure));
+        struct table_cell *to = set_number(t, column, &g, mean, marks);
+        if (g.measure == MEASURE_PAUSE && !isnan(mean) && shows_ranges(c, s->script)) {
+            (void) pause_range(c, cell, range_ms);
             (void) table_set(t, column, "%s%.0f-%.0f", mark, range_ms[0], range_ms[1]);
         }
         if (cell->missed > 0) {
@@ -239,6 +260,29 @@ static struct groups groups_of(const struct comparison *c)
     return (struct groups) {FAULTS + from, to - from};
 }
 
+static bool has_lower_bound(const struct table *t)
+{
+    for (uint32_t i = 0; i < t->rows * t->columns_count; i++) {
+        if (!isnan(t->cells[i].value) && strchr(t->cells[i].text, '>') != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void say_timeout(const struct ranking *r, struct buf *out)
+{
+    const struct compare_options *o = r->comparison->options;
+    char timeout[TABLE_NUMBER_MAX];
+    table_time((double) o->scripts[r->situations[0].script].scenario.options[OPTION_ELECTION],
+               timeout);
+    text_add(out, "The election timeout is %s. ", timeout);
+    if (!o->classic) {
+        text_add(out, "A kill costs %sless, because the peers see its connections close. ",
+                 o->etcd != NULL ? "Synod " : "");
+    }
+}
+
 void screen_faults(const struct ranking *r, struct table *t)
 {
     const struct compare_options *o = r->comparison->options;
@@ -259,13 +303,16 @@ void screen_faults(const struct ranking *r, struct table *t)
         text_add(&text, "In a pause, no node answers a write. ");
     }
     if (o->run.trials >= RANGE_RUNS_MIN && !situation_is_series(o)) {
-        text_add(&text, "Pauses that vary widely show their range. ");
+        text_add(&text, "Ranges show how runs vary. ");
+    }
+    if (situation_is_standard(o)) {
+        say_timeout(r, &text);
     }
     text_add(&text, "Calls count if they begin %s, at a node that can reach a majority.",
              has_fault ? "during a fault" : "after the warm-up");
     if (situation_is_standard(o)) {
-        text_add(&text, " They time out after 500 ms. The 2 of 5 include the leader, which in "
-                        "Basic Paxos means node 1. A dash: nothing to measure.");
+        text_add(&text, " They time out after 500 ms. The 2 of 5 include the leader, or node 1 "
+                        "in Basic Paxos. A dash: no data.");
         if (situation_find(o, "five-regions-fixed-leader") < o->scripts_count) {
             text_add(&text, " The regions get 50 calls/s.");
         }
@@ -276,6 +323,9 @@ void screen_faults(const struct ranking *r, struct table *t)
     if (o->scripts_count > 1 && !situation_is_series(o) &&
         title_of(o, &FAULTS[PLAIN_GROUPS - 1]) != FAULTS[PLAIN_GROUPS - 1].title) {
         text_add(&text, " In a script with puts, the latency is that of the puts.");
+    }
+    if (has_lower_bound(t)) {
+        text_add(&text, " A time with > was not over when a run ended, so it cannot win.");
     }
     if (has_caveat) {
         text_add(&text, " A point with # is red, and one with ~ was overloaded.");
@@ -300,24 +350,23 @@ void screen_tails(const struct ranking *r, struct table *t)
                    : "the script's limit, which is usually a little over a heartbeat interval");
 }
 
-/* ---- What a put costs ---- */
+/* ---- What a call costs ---- */
 
 void screen_costs(const struct comparison *c, struct table *t)
 {
     const struct compare_options *o = c->options;
     table_init(t, NULL);
-    table_column(t, "one put", false);
+    table_column(t, "one call", false);
     add_columns(o, (struct groups) {COSTS, ARRAY_SIZE(COSTS)}, t);
-    for (const struct situation_put *put = situation_puts; put->title != NULL; put++) {
+    for (const struct situation_call *call = situation_calls; call->title != NULL; call++) {
         table_row(t);
-        (void) table_set(t, 0, "%s", put->title);
+        (void) table_set(t, 0, "%s", call->title);
         for (uint32_t i = 0; i < ARRAY_SIZE(COSTS) * o->engines_count; i++) {
             const struct group *g = &COSTS[i / o->engines_count];
             const char *engine = engine_name(o->engines[i % o->engines_count]);
             const struct number mean = {.measure = g->measure, .stat = STAT_MEAN};
-            (void) set_number(t, 1 + i, g, experiment_value(&c->costs, engine, put->title, mean),
+            (void) set_number(t, 1 + i, g, experiment_value(&c->costs, engine, call->title, mean),
                               "");
         }
     }
-    table_note(t, "Messages include the one that tells each node that the put was chosen.");
 }

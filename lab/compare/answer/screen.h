@@ -16,7 +16,7 @@ void screen_faults(const struct ranking *r, struct table *t);
 /* Has the same rows, with the downtime and the p99 of the puts. Only the page shows it. */
 void screen_tails(const struct ranking *r, struct table *t);
 
-/* Has the round trips, messages and syncs of one put. The situations must be the standard ones. */
+/* Has the round trips, messages and syncs of a call. The situations must be the standard ones. */
 void screen_costs(const struct comparison *c, struct table *t);
 
 /* Returns the mark of a number for an entry of ranking.signs, which may be "". */
