@@ -520,10 +520,6 @@ static void snapshot_done(void *ctx, struct job *base)
             scrubber_job_failed(w->scrubber, "read", job->error->number);
         } else if (unreadable) {
             warn_of_read(w, job->error->cause, job->error->number);
-            if (job->snapshot->peer != 0) {
-                /* After a clean pass, the node offers its snapshot again. */
-                scrubber_hurry(w->scrubber, HEAL_DOUBT_US);
-            }
         } else if (job->snapshot->kind == SNAPSHOT_SWITCH) {
             scrubber_state_replaced(w->scrubber);
         } else if (job->snapshot->kind == SNAPSHOT_DEFRAGMENT) {

@@ -262,15 +262,8 @@ void scrubber_load_failed(struct scrubber *c, const char *cause, int number)
     }
     note_damage(c, "this node", PART_LOG, cause[0] != '\0' ? cause : "entries are missing", number);
     c->doubt_until_us = server_now_us() + DOUBT_US;
-    scrubber_hurry(c, 0);
-}
-
-void scrubber_hurry(struct scrubber *c, uint64_t delay_us)
-{
     c->hurries = true;
-    if (!c->stepping) {
-        c->due_us = u64_min(c->due_us, server_now_us() + delay_us);
-    }
+    step_now(c);
 }
 
 bool scrubber_blames_open_files(const struct scrubber *c)

@@ -94,9 +94,6 @@ void scrubber_job_failed(struct scrubber *c, const char *job, int number);
  * note if it is clean. */
 void scrubber_load_failed(struct scrubber *c, const char *cause, int number);
 
-/* Begins a fast round within `delay_us`, even if scrubbing is off. */
-void scrubber_hurry(struct scrubber *c, uint64_t delay_us);
-
 /* Whether jobs keep failing on the state's open files, although a pass can read them by name. */
 bool scrubber_blames_open_files(const struct scrubber *c);
 
