@@ -72,7 +72,7 @@ static void search_index(struct damaged_key *key, const struct index *index)
 }
 
 void damaged_keys_log_take(struct damaged_keys *keys, struct damaged_key *key,
-                           const struct state *state)
+                           const struct state *state, int number)
 {
     bool is_new = keys->count < DAMAGED_KEYS_MAX;
     for (uint32_t i = 0; is_new && i < keys->count; i++) {
@@ -83,8 +83,9 @@ void damaged_keys_log_take(struct damaged_keys *keys, struct damaged_key *key,
     }
     if (is_new) {
         keys->logged[keys->count++] = key->revision;
-        DIAG_WARN("the value of %.*s at revision %" PRId64 " is damaged on this node",
-                  (int) key->name.size, (const char *) key->name.data, key->revision.main);
+        DIAG_WARN("the value of %.*s at revision %" PRId64 " %s on this node",
+                  (int) key->name.size, (const char *) key->name.data, key->revision.main,
+                  number == 0 ? "is damaged" : "cannot be read");
     }
     buf_release(&key->name);
     free(key);

@@ -22,8 +22,9 @@ struct damaged_key;
  * file, because otherwise the key is lost with it. It blocks, and any thread may call it. */
 struct damaged_key *damaged_key_new(struct store *state, struct revision revision);
 
-/* Logs the key. One that was lost with its value is looked up in the index of `state`. */
+/* Logs the key. One that was lost with its value is looked up in the index of `state`.
+ * `number` is the errno of the read, or 0 for wrong bytes. */
 void damaged_keys_log_take(struct damaged_keys *keys, struct damaged_key *key,
-                           const struct state *state);
+                           const struct state *state, int number);
 
 #endif

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/diag.h"
@@ -127,4 +128,22 @@ uint64_t node_evidence_size(const char *dir, const struct evidence_owner *owner)
 void node_evidence_drop(const char *dir, const struct evidence_owner *owner)
 {
     (void) for_each(dir, owner, states_drop); /* the next measurement sees the space */
+}
+
+bool node_evidence_is_recent(const char *dir)
+{
+    enum { HOUR_S = 3600 };
+    bool recent = false;
+    DIR *list = opendir(dir);
+    if (list == NULL) {
+        return false;
+    }
+    for (const struct dirent *e = readdir(list); e != NULL && !recent; e = readdir(list)) {
+        struct stat st;
+        recent = bytes_has_prefix(bytes_str(e->d_name), bytes_str("damaged-")) &&
+                 stat(node_dir_path(dir, e->d_name).text, &st) == 0 &&
+                 llabs(time(NULL) - st.st_mtime) < HOUR_S;
+    }
+    (void) closedir(list); /* Nothing was written. */
+    return recent;
 }

@@ -372,7 +372,8 @@ static void read_done(void *ctx, struct job *base)
     struct disk_job *job = container_of(base, struct disk_job, job);
     if (job->err == ERR_STATE_DAMAGED) {
         scrubber_job_failed(w->scrubber, "read", job->number);
-        damaged_keys_log_take(&w->damaged_keys, job->damaged, replica_state(w->context->replica));
+        damaged_keys_log_take(&w->damaged_keys, job->damaged, replica_state(w->context->replica),
+                              job->number);
     } else if (err_is_fatal(job->err) && job->kind == JOB_FETCH) {
         warn_of_read(w, store_last_error(w->context->dir->data.state), job->number);
     }

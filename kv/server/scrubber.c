@@ -14,6 +14,7 @@
 #include "base/diag.h"
 #include "base/durable.h"
 #include "base/mem.h"
+#include "kv/datadir/node_evidence.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_guard.h"
 #include "kv/replica/replica_damage.h"
@@ -111,6 +112,7 @@ static int scrub_files(struct scrub_step *step)
     uint8_t key[sizeof step->key];
     int err = OK;
     step->rebuilds = datadir_decide_rebuild(dir, step->heal).action == HEAL_REBUILD;
+    step->just_healed = node_evidence_is_recent(dir);
     if (step->reads_only || !uncache(dir, "key") || !uncache(dir, "members")) {
         return OK; /* until the next round */
     }
@@ -380,6 +382,7 @@ void scrubber_end_step(struct scrubber *c)
     c->bytes += c->step.bytes;
     c->stepping = false;
     c->rebuilds = c->step.rebuilds;
+    c->just_healed = c->step.just_healed;
     const uint64_t rate = u64_max(o->scrub_rate, is_urgent(c) ? HURRY_BYTES_PER_SECOND : 1);
     uint64_t wait_us = c->step.bytes * SECOND_US / rate;
     const char *reason = reason_to_look_again(c);
@@ -398,7 +401,7 @@ void scrubber_end_step(struct scrubber *c)
 bool scrubber_may_heal(struct scrubber *c, bool replaceable, uint64_t now_us)
 {
     if (in_doubt(c) && !is_proven(c, PART_LOG)) {
-        heal_doubt_peers(&c->doubt, replaceable, now_us);
+        heal_doubt_peers(&c->doubt, replaceable && !c->just_healed, now_us);
         return heal_doubt_is_damage(&c->doubt);
     }
     return replaceable && now_us >= c->doubt_until_us;

@@ -27,6 +27,7 @@ struct scrub_step {
     bool log_missing; /* See files_check. */
     bool reads_only;  /* The disk is in trouble, and a write that failed would end the node. */
     bool rebuilds;    /* the node would rebuild a damaged state, as of the beginning of the round */
+    bool just_healed; /* This is node_evidence_is_recent, as of the same time. */
     int err;
     uint64_t bytes;
     struct error error;
@@ -50,6 +51,7 @@ struct scrubber {
     uint8_t part;                /* the part whose turn it is */
     char damage[2][REASON_SIZE]; /* of log and state, as their last passes found it; "": none */
     bool rebuilds;               /* The loop's copy of step.rebuilds. */
+    bool just_healed;            /* The loop's copy of step.just_healed. */
     bool job_failed;    /* A job has met wrong bytes in the state, which no pass disproves. */
     bool hurries;       /* A node waits for a round. */
     uint64_t wanted;    /* What replica_scrub_wanted said when this round began. */

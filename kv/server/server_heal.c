@@ -88,7 +88,8 @@ static int read_again(struct server *s, int cause, const struct error *error, co
     ERR_IGNORE(uv_timer_start(s->timer, end_pause, pause_ms, 0)); /* It is not closing. */
     ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                  /* until uv_stop */
     if (!p->signalled) {
-        const bool sound = p->log_is_whole || server_find_peers(s, cause, pause_ms / 2);
+        const bool sound = !node_evidence_is_recent(s->dir.path) &&
+                           (p->log_is_whole || server_find_peers(s, cause, pause_ms / 2));
         heal_doubt_peers(&p->doubt, sound, server_now_us());
     }
     return p->signalled ? ERR_CLOSED : ERR_AGAIN;
@@ -258,8 +259,9 @@ int server_heal(struct server *s, int cause, struct error *error)
     }
     if (err == ERR_AGAIN || err == ERR_TIMEOUT) {
         return read_again(s, cause, error,
-                          "the node heals when enough sound peers are running; if most voters are "
-                          "damaged or gone, " REMEDY_REPAIR);
+                          "the node heals when enough sound peers are running, and its last "
+                          "damaged-DATE is an hour old; if most voters are damaged or "
+                          "gone, " REMEDY_REPAIR);
     }
     const bool asks = datadir_decide_rebuild(s->dir.path, s->dir.options->heal).action == HEAL_ASK;
     if (err == cause && asks && !in_doubt(s)) {

@@ -317,7 +317,8 @@ static void explain_health(struct findings *list, const char *who, const struct 
                          error);
         } else if (condition == CONDITION_LOG_DAMAGED && view->known->n_members == 1) {
             findings_add(list, FINDING_PROBLEM, who,
-                         "%.2000s; this node is the only member and may stop at any time, so take "
+                         "%.2000s; an I/O error may pass by itself; "
+                         "this node is the only member and may stop at any time, so take "
                          "a backup, and do not restart it",
                          error);
         } else if (condition == CONDITION_LOG_DAMAGED) {

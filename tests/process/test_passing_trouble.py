@@ -329,6 +329,20 @@ def test_a_running_node_heals_if_its_error_lasts(heal):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("pattern", ["/log/*.seg", "/state*.val"])
+def test_a_node_whose_new_files_fail_too_heals_only_once(pattern):
+    with Troubled(3, scrub_bytes_per_second="8MiB", scrub_pause_ms=1000) as c:
+        c.prepare()
+        c.errors[1].fail("EIO", "r", pattern)
+        c.launch()
+        wait_for(lambda: c[1].files("damaged-*"), "the node to heal", 3 * PATIENCE)
+        time.sleep(30)  # A second healing would begin after about 15 seconds.
+        c.errors[1].end()
+        wait_for(c.serves, "all nodes to serve", 3 * PATIENCE, 0.5)
+        assert len(c[1].files("damaged-*")) == 1
+
+
+@pytest.mark.long
 def test_a_whole_log_rebuilds_an_unreadable_state_without_peers():
     with Troubled(1) as c:
         c.start()
