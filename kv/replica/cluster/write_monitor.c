@@ -42,6 +42,11 @@ void write_monitor_tick(struct write_monitor *w)
     bool held_up = w->obstructed && own_waiting(w, backlog);
     bool moving = carrying || advancing || (state_applied(ctx->state) != w->applied && !held_up);
     w->waited_us = waiting(w, backlog) && !moving ? w->waited_us + ctx->round_us : 0;
+    if (applier_read_wait_us(w->applier) > 0) {
+        /* The writes wait for rows, so a slow read that advances is progress too. */
+        const uint64_t moved_us = u64_min(ctx->now_us, w->disk->reads.moved_us);
+        w->waited_us = u64_min(w->waited_us, ctx->now_us - moved_us);
+    }
 
     uint64_t limit_us = STUCK_TIMEOUTS * o->election_us +
                         SYNCS_PER_WRITE * u64_min(w->disk->lag_us, o->disk_stuck_us);
