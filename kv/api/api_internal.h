@@ -42,6 +42,7 @@ struct api {
     struct api_node node;
     bool stopping;
     bool leaderless;  /* the streams that require a leader were told to end */
+    bool disk_failed; /* The streams were told that the disk fails calls, and a peer is sound. */
     uint64_t lost_us; /* since when api_serving is false; UINT64_MAX: it is true */
     uint64_t next_id;
     struct map calls;        /* id -> struct api_call */

@@ -188,11 +188,15 @@ static uint64_t leaderless_at_us(const struct api *a)
 static void follow_health(struct api *a, bool healthy)
 {
     bool leaderless = a->node.now_us >= leaderless_at_us(a);
-    if (healthy != a->node.healthy || leaderless != a->leaderless) {
+    const struct disk_status *disk = replica_disk_status(a->replica);
+    const bool disk_failed = disk->refusing && disk->sound_peer;
+    if (healthy != a->node.healthy || leaderless != a->leaderless ||
+        disk_failed != a->disk_failed) {
         stream_set_wake_all(&a->streams);
     }
     a->node.healthy = healthy;
     a->leaderless = leaderless;
+    a->disk_failed = disk_failed;
 }
 
 static int work(struct api_stream *s)
