@@ -593,7 +593,12 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
     if (f->reader != NULL) {
         return fail_on(r, watch_feeder_fetched(&r->watches, f, rows, count));
     }
-    r->disk.status.blocked = r->disk.flush_failed; /* The fetch may have failed before. */
+    if (r->disk.status.blocked && !r->disk.flush_failed) {
+        /* The fetch has failed before. Its long wait must not pass for a hung disk now. */
+        r->disk.status.blocked = false;
+        r->disk.status.hangs = NULL;
+        r->disk.status.refusing = false;
+    }
     bool for_read = r->fetcher.wanted_by == WANTED_READ;
     int err = row_fetcher_provide(&r->fetcher, f, rows);
     if (err == OK && for_read) {
