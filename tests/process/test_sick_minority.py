@@ -426,6 +426,80 @@ def test_large_list_on_slow_disks_is_no_hang(nodes, order):
     rerun_if_slow("the list", attempt)
 
 
+def compare_and_put(node, **keys):
+    """Every node needs the values of these keys to apply this write."""
+    compare = {"target": "VALUE", "value": b64("x" * 3000)} | {name: b64(key) for name, key in keys.items()}
+    return next(post(node, "kv/txn", compare=[compare], success=[{"request_put": {"key": b64("w")}}]))
+
+
+@pytest.mark.long
+def test_write_that_waits_for_slow_reads_is_not_stuck():
+    def attempt(_scale):
+        with unless_stalled(0.4, disk=True), cold_cluster(1, 1000, 30) as (c, errors):
+            errors[0].delay(400, "r", "/state*.val")
+            assert compare_and_put(c[1], key="k", range_end="l")["succeeded"]
+            assert errors[0].met()
+            assert "stuck" not in c[1].log()
+
+    rerun_if_slow("the write", attempt)
+
+
+@contextlib.contextmanager
+def etcdctl_watch(c, *watchers):
+    """Runs these watchers on one stream at node 1, and gives a function that waits for a text in the output.
+
+    etcdctl knows all endpoints, and picks one at random, so it may need several starts.
+    """
+    path = Path(c.dir, "etcdctl.out")
+
+    def shows(text):
+        wait_for(lambda: text in path.read_text() or "cancel" in path.read_text(), "the event")
+        assert "cancel" not in path.read_text()
+        return path.read_text()
+
+    for _ in range(40):
+        command = ["etcdctl", "--endpoints", ",".join(c.endpoints), "watch", "-i"]
+        with open(path, "w") as out, subprocess.Popen(command, stdin=subprocess.PIPE, stdout=out, stderr=out) as child:
+            try:
+                child.stdin.write("".join(f"watch {words}\n" for words in watchers).encode())
+                child.stdin.flush()
+                wait_for(lambda: len(watchers) in watcher_counts(c), "the watchers")
+                if watcher_counts(c)[0] > 0:
+                    yield shows
+                    return
+            finally:
+                child.kill()
+        wait_for(lambda: not any(watcher_counts(c)), "the watchers to end")
+    pytest.fail("etcdctl never chose node 1")
+
+
+def watcher_counts(c):
+    return [node.metric("etcd_debugging_mvcc_watcher_total") for node in c.nodes.values()]
+
+
+@pytest.mark.long
+@pytest.mark.needs("etcdctl")
+@pytest.mark.parametrize("needed_by", ["watcher", "write"])
+def test_etcdctl_resumes_both_watchers_of_a_stream_after_an_unreadable_value(needed_by):
+    def attempt(_scale):
+        watchers = "k0 --prev-kv", "b"
+        with unless_stalled(0.5), cold_cluster(3, 2000, 3) as (c, errors), etcdctl_watch(c, *watchers) as shows:
+            errors[0].fail("EMFILE", "r", "/state*.val")
+            if needed_by == "write":
+                assert compare_and_put(c[2], key="k0")["succeeded"]
+                wait_for(lambda: watcher_counts(c)[0] == 0, "the stream to end")
+            for key in "k0", "b":
+                c.put(key, f"<{key}>", node=2)
+                text = shows(f"<{key}>")
+            assert [text.count(part) for part in ("PUT", "x" * 3000)] == [2, 1]
+            assert errors[0].met()
+            errors[0].end()
+            wait_for(c[1].ready, "/readyz")
+            assert "hangs" not in c[1].log()
+
+    rerun_if_slow("the watch", attempt)
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_client_of_one_node_without_descriptors_is_canceled_in_the_end(nodes):
