@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "kv/cli/cli_internal.h"
+#include "kv/cli/member_finder.h"
 #include "kv/why/why.h"
 #include "proto/rpc.pb-c.h"
 
@@ -58,25 +59,20 @@ static bool any(const Api__AlarmResponse *list, const char *cause)
     return found;
 }
 
-struct statuses {
-    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
-    uint32_t count;
-};
-
-/* Returns NULL if the member has not answered. */
-static const Api__StatusResponse *status_of(const struct statuses *all, uint64_t member)
+/* Returns NULL if the member has not answered. `rows` is NULL if none could be asked. */
+static const Api__StatusResponse *status_of(struct cli *cli, const Api__AlarmResponse *list,
+                                            const struct cli_node_status *rows, uint64_t id)
 {
-    for (const struct cli_node_status *row = all->rows; row < all->rows + all->count; row++) {
-        if (row->outcome == CLIENT_OK && row->status->header->member_id == member) {
-            return row->status;
-        }
+    if (rows == NULL || list->header == NULL) {
+        return NULL;
     }
-    return NULL;
+    const struct sought_member member = {list->header->cluster_id, id, ""};
+    return member_finder_find(cli, rows, member).is.status;
 }
 
 /* Returns whether a smaller store may end an alarm for a disk. */
 static bool advise_on_disks(struct cli *cli, const Api__AlarmResponse *list,
-                            const struct statuses *all)
+                            const struct cli_node_status *rows)
 {
     bool shrink = false;
     for (size_t i = 0; i < list->n_alarms; i++) {
@@ -84,7 +80,7 @@ static bool advise_on_disks(struct cli *cli, const Api__AlarmResponse *list,
         if (strstr(a->synod_causes, "disk") == NULL) {
             continue;
         }
-        const Api__StatusResponse *status = status_of(all, a->memberid);
+        const Api__StatusResponse *status = status_of(cli, list, rows, a->memberid);
         const bool crowded = status != NULL && why_error(status, CONDITION_DISK_CROWDED) != NULL;
         if (crowded) {
             cli_print(cli, "disk: other files fill the disk of member %" PRIu64 ", and no quorum "
@@ -99,14 +95,14 @@ static bool advise_on_disks(struct cli *cli, const Api__AlarmResponse *list,
 /* Full memory is stored as the cause "quota" too, so only the members know which it is. Returns
  * whether the quota may be a cause. */
 static bool advise_on_quota(struct cli *cli, const Api__AlarmResponse *list,
-                            const struct statuses *all)
+                            const struct cli_node_status *rows)
 {
     enum { QUOTA_CLEAR_PERCENT = 90 };
     bool quota = false;
     bool unknown = false;
     for (size_t i = 0; i < list->n_alarms; i++) {
         const Api__AlarmMember *a = list->alarms[i];
-        const Api__StatusResponse *status = status_of(all, a->memberid);
+        const Api__StatusResponse *status = status_of(cli, list, rows, a->memberid);
         if (strstr(a->synod_causes, "quota") == NULL) {
             continue;
         }
@@ -144,12 +140,10 @@ static int run_list(struct cli *cli, const struct cli_args *args)
         return CLI_OK;
     }
     const bool by_members = any(list, "quota") || any(list, "disk");
-    struct statuses all = {0};
-    if (by_members && cli_ask_members(cli, all.rows) == CLI_OK) {
-        all.count = cli->endpoints_count;
-    }
-    const bool quota = advise_on_quota(cli, list, &all);
-    const bool disk = advise_on_disks(cli, list, &all);
+    struct cli_node_status rows[CLIENT_ENDPOINTS_MAX];
+    const bool asked = by_members && cli_ask_members(cli, rows) == CLI_OK;
+    const bool quota = advise_on_quota(cli, list, asked ? rows : NULL);
+    const bool disk = advise_on_disks(cli, list, asked ? rows : NULL);
     if (disk) {
         cli_print(cli,
                   "disk: that member has only its reserve left; free space there, or shrink the "
