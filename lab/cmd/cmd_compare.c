@@ -18,6 +18,7 @@
 #include "lab/compare/pool.h"
 #include "lab/compare/situation.h"
 #include "lab/real/etcd/etcd.h"
+#include "lab/real/process.h"
 #include "lab/scenario/classic.h"
 #include "lab/scenario/resize.h"
 #include "lab/scenario/series/series.h"
@@ -313,6 +314,21 @@ static void resize(struct compare_script *script, const struct cmd_args *args)
     script->resized = script->scenario.nodes != own;
 }
 
+/* Options that real nodes refuse are an error, unless another script or point can still run. */
+static int check_real_options(const struct compare_script *scripts, uint32_t count,
+                              struct buf *error)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        buf_clear(error);
+        ERR_IGNORE(buf_printf(error, "%s: ", scripts[i].path));
+        if (processes_supported(&scripts[i].scenario, error) == OK) {
+            buf_clear(error);
+            return OK;
+        }
+    }
+    return ERR_INVALID;
+}
+
 static int run_compare(const struct cmd_args *args, struct buf *error)
 {
     struct compare_options options = {0};
@@ -328,6 +344,9 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
     }
     for (uint32_t i = 0; i < count && result == OK && cmd_given(args, "nodes"); i++) {
         result = series_check_resize(scripts[i].path, &scripts[i].scenario, error);
+    }
+    if (result == OK && options.run.real && !cmd_given(args, "list")) {
+        result = check_real_options(scripts, count, error);
     }
     if (result == OK && cmd_given(args, "list")) {
         for (uint32_t i = 0; i < count; i++) {

@@ -27,6 +27,7 @@ struct match {
     const char *titles[SIDES];
     uint32_t comparisons; /* in all matches */
     uint32_t judged;      /* rows that have an interval */
+    bool unfinished;      /* Some pause was not compared, because it had not ended. */
     struct advice_row rows[SITUATIONS_MAX];
 };
 
@@ -185,6 +186,7 @@ static void set_numbers(struct match *m, const struct situation *s, const struct
     }
     uint32_t winner = (p->difference < 0) != (s->measure == MEASURE_THROUGHPUT) ? 0 : 1;
     if (unfinished[winner]) { /* A lower bound can lose, but not win. */
+        m->unfinished |= s->measure == MEASURE_PAUSE;
         table_set(m->table, COLUMN_VERDICT, "not compared: a run ended too soon")->tone = TONE_WARN;
         return;
     }
@@ -233,6 +235,10 @@ static void sum_up(const struct match *m)
     struct buf text;
     buf_init(&text, TEXT_MAX);
     advice_text(m->rows, m->table->rows, m->titles, &text);
+    if (m->unfinished) {
+        text_add(&text, "%sSome pauses of %s and %s were not compared, because a run ended first.",
+                 text.size > 0 ? " " : "", m->titles[0], m->titles[1]);
+    }
     for (uint32_t i = 0; i < m->table->rows && text.size == 0; i++) {
         if (advice_wins(&m->rows[i], 0) || advice_wins(&m->rows[i], 1)) {
             text_add(&text,
@@ -240,7 +246,7 @@ static void sum_up(const struct match *m)
                      m->titles[0], m->titles[1]);
         }
     }
-    if (m->judged == 0) {
+    if (m->judged == 0 && text.size == 0) {
         text_add(&text, "%s and %s cannot be ranked by these trials.", m->titles[0], m->titles[1]);
     } else if (text.size == 0) {
         text_add(&text, "These trials give no reason to choose between %s and %s.", m->titles[0],

@@ -343,7 +343,9 @@ static void note_gap(const struct record *r, struct measured *m, const struct ga
 static bool is_open_outage(const struct record *r, const struct gap *last, double longest_us)
 {
     uint64_t gap_us = last->to_us - last->from_us;
-    bool is_longest = gap_us > 0 && (double) gap_us >= longest_us;
+    /* A gap within a heartbeat interval may be only the spacing of the probes. */
+    bool is_longest = gap_us > r->scenario->options[OPTION_HEARTBEAT] &&
+                      (double) gap_us >= longest_us;
     if (r->faults.count == 0) {
         return is_longest && last->down_us > 0; /* A lossy network always has short outages. */
     }

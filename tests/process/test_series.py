@@ -107,7 +107,8 @@ def test_a_list_may_have_blanks_or_stand_in_a_range(line, meant):
         ("at 1s disk follower slow {2,4}", "disk follower slow"),
         ("at 1s disk 1 slow {2,4} for 1s\naxis slowdown of {a} disk # why", "slowdown of {a} disk"),
         ('axis "Verzögerung"\nnetwork delay {1,2} ms', "Verzögerung, ms"),
-        ("axis delay, milliseconds\nnetwork delay {1,2}ms", "delay, milliseconds"),
+        ("axis delay in ms\nnetwork delay {1,2}ms", "delay in ms"),
+        ("axis delay, one way\nnetwork delay {1,2}ms", "delay, one way, ms"),
         ("network rate {1,2} GiB", "network rate, GiB"),
         ("network rate {1,2} MB", "network rate, MB"),
         ("option pre-vote {off,on}", "pre-vote"),
@@ -149,8 +150,21 @@ def test_a_pause_that_outlasts_the_run_is_marked_and_cannot_win():
     assert ["pause_us" in row["unfinished"].split() for row in rows] == [False] * 6 + [True] * 18
     rows = json.loads(Path(path("series.json")).read_text())["verdicts"][0]["rows"]
     one, both = (row[2]["text"] for row in rows if row[1]["text"] == "longest pause")
+    assert "Some pauses of Basic Paxos and Raft were not compared" in screen
     assert one.startswith("Basic Paxos wins by >") and both == "not compared: a run ended too soon"
     expect(sim("run", file + "@1", "-e", "raft"), GREEN, r"answered write: >\d+ms\n +downtime +>")
+
+
+def test_the_spacing_of_the_probes_is_no_unfinished_pause():
+    file = write("s.fault", "length 2s\nclients 2 think 50ms\nat 1s disk follower slow {2,10}\n")
+    assert ">" not in compare(file, "-e", "raft", "--trials", 10)[0]
+
+
+def test_options_that_only_real_nodes_refuse_are_an_error_only_there():
+    file = write("s.fault", BRIEF + "option heartbeat 400ms\n")
+    expect(sim("run", file, "-e", "raft"), GREEN)
+    for command in "run", "compare":
+        expect(sim(command, file, "--real"), USAGE, "^$", "heartbeat")
 
 
 def test_one_range_of_pauses_gives_all_engines_of_its_row_a_range():

@@ -260,10 +260,10 @@ static struct groups groups_of(const struct comparison *c)
     return (struct groups) {FAULTS + from, to - from};
 }
 
-static bool has_lower_bound(const struct table *t)
+static bool has_figure_with(const struct table *t, char sign)
 {
     for (uint32_t i = 0; i < t->rows * t->columns_count; i++) {
-        if (!isnan(t->cells[i].value) && strchr(t->cells[i].text, '>') != NULL) {
+        if (!isnan(t->cells[i].value) && strchr(t->cells[i].text, sign) != NULL) {
             return true;
         }
     }
@@ -302,7 +302,7 @@ void screen_faults(const struct ranking *r, struct table *t)
     if (groups_of(r->comparison).at->measure == MEASURE_PAUSE) {
         text_add(&text, "In a pause, no node answers a write. ");
     }
-    if (o->run.trials >= RANGE_RUNS_MIN && !situation_is_series(o)) {
+    if (has_figure_with(t, '-')) {
         text_add(&text, "Ranges show how runs vary. ");
     }
     if (situation_is_standard(o)) {
@@ -324,7 +324,7 @@ void screen_faults(const struct ranking *r, struct table *t)
         title_of(o, &FAULTS[PLAIN_GROUPS - 1]) != FAULTS[PLAIN_GROUPS - 1].title) {
         text_add(&text, " In a script with puts, the latency is that of the puts.");
     }
-    if (has_lower_bound(t)) {
+    if (has_figure_with(t, '>')) {
         text_add(&text, " A time with > was not over when a run ended, so it cannot win.");
     }
     if (has_caveat) {

@@ -207,10 +207,14 @@ static int read_axis(const struct reader *r, char name[AXIS_NAME_MAX + 1], struc
     return OK;
 }
 
-/* The axis keeps its unit, unless the name has its own after a comma. */
+/* The axis keeps its unit, unless the name already ends with it. */
 static void rename_axis(struct scenario_point *p, const char *name)
 {
-    const char *unit = strstr(name, ", ") == NULL ? strchr(p->label, ' ') : NULL;
+    const char *unit = strchr(p->label, ' ');
+    const char *last_word = strrchr(name, ' ');
+    if (unit != NULL && last_word != NULL && strcmp(last_word, unit) == 0) {
+        unit = NULL;
+    }
     char axis[sizeof p->axis];
     (void) snprintf(axis, sizeof axis, "%s%s%.40s", name, unit != NULL ? "," : "",
                     unit != NULL ? unit : "");
