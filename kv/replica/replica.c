@@ -550,6 +550,9 @@ int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entr
         err = OK;
     } else if (load_id == LOAD_LESSOR) {
         (void) log_cursor_loaded(&r->to_foresee, entries); /* The lessor can do without them. */
+        if (err_is_fatal(err)) {
+            r->lessor.foresee_us = r->ctx.now_us + r->ctx.options.gossip_us;
+        }
         err = OK;
     } else if (!err_is_fatal(err) && load_id % 2 == 0) {
         consensus_loaded(r->ctx.consensus, load_id / 2, err, entries->entries, entries->count);

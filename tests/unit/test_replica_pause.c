@@ -193,12 +193,14 @@ TEST(test_replica_pause_renewal_is_answered_behind_entries_that_have_left_memory
     node_choose_next();
     assert_int_equal(renewed(FIRST + 2), -1);
 
-    /* A load that fails does not stop the node, and is repeated. */
+    /* A load that fails does not stop the node, and is repeated after a pause. */
     struct entry_list none = {0};
     assert_int_equal(node.loads_count, 1);
     node.loads_count = 0;
     assert_ok(replica_log_loaded(node.replica, node.loads[0].id, ERR_IO, &none));
     turn_after(0);
+    assert_int_equal(node.loads_count, 0);
+    turn_after(node.options.gossip_us);
 
     assert_ok(node_load_done());
     turn_after(0);

@@ -81,6 +81,9 @@ static void foresee(struct lessor *l)
     const struct context *ctx = l->ctx;
     struct entry entry;
     size_t bytes = 0;
+    if (ctx->now_us < l->foresee_us) {
+        return;
+    }
     while (l->paused_command != 0 && bytes < FORESEE_BYTES && l->foreseen < log_commit(ctx->log) &&
            log_cursor_get(l->to_foresee, l->foreseen + 1, &entry) == OK) {
         const struct batch *batch = write_queue_applying(l->writes, entry.value);

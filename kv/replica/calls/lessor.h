@@ -48,6 +48,7 @@ struct lessor {
     uint64_t paused_command; /* the value of state_paused_command at the last tick */
     uint64_t paused_us;      /* the first tick with that value */
     uint64_t foreseen;       /* the last entry that leases_foresee has seen since then */
+    uint64_t foresee_us;     /* After a failed load, it does not look ahead before this time. */
 };
 
 void lessor_init(struct lessor *l);
