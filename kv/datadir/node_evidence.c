@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/diag.h"
@@ -130,7 +129,7 @@ void node_evidence_drop(const char *dir, const struct evidence_owner *owner)
     (void) for_each(dir, owner, states_drop); /* the next measurement sees the space */
 }
 
-bool node_evidence_is_recent(const char *dir)
+bool node_evidence_is_recent(const char *dir, uint64_t wall_us)
 {
     enum { HOUR_S = 3600 };
     bool recent = false;
@@ -142,7 +141,7 @@ bool node_evidence_is_recent(const char *dir)
         struct stat st;
         recent = bytes_has_prefix(bytes_str(e->d_name), bytes_str("damaged-")) &&
                  stat(node_dir_path(dir, e->d_name).text, &st) == 0 &&
-                 llabs(time(NULL) - st.st_mtime) < HOUR_S;
+                 llabs((int64_t) (wall_us / 1000000) - st.st_mtime) < HOUR_S;
     }
     (void) closedir(list); /* Nothing was written. */
     return recent;

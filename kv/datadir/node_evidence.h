@@ -33,6 +33,6 @@ void node_evidence_drop(const char *dir, const struct evidence_owner *owner);
 
 /* Whether the node has set data aside within the last hour. If its new files cannot be read either,
  * the trouble is no bad block, and healing again would only spend ids and space. */
-bool node_evidence_is_recent(const char *dir);
+bool node_evidence_is_recent(const char *dir, uint64_t wall_us);
 
 #endif

@@ -112,7 +112,7 @@ static int scrub_files(struct scrub_step *step)
     uint8_t key[sizeof step->key];
     int err = OK;
     step->rebuilds = datadir_decide_rebuild(dir, step->heal).action == HEAL_REBUILD;
-    step->just_healed = node_evidence_is_recent(dir);
+    step->just_healed = node_evidence_is_recent(dir, server_wall_us());
     if (step->reads_only || !uncache(dir, "key") || !uncache(dir, "members")) {
         return OK; /* until the next round */
     }

@@ -88,7 +88,7 @@ static int read_again(struct server *s, int cause, const struct error *error, co
     ERR_IGNORE(uv_timer_start(s->timer, end_pause, pause_ms, 0)); /* It is not closing. */
     ERR_IGNORE(uv_run(s->loop, UV_RUN_DEFAULT));                  /* until uv_stop */
     if (!p->signalled) {
-        const bool sound = !node_evidence_is_recent(s->dir.path) &&
+        const bool sound = !node_evidence_is_recent(s->dir.path, server_wall_us()) &&
                            (p->log_is_whole || server_find_peers(s, cause, pause_ms / 2));
         heal_doubt_peers(&p->doubt, sound, server_now_us());
     }

@@ -343,6 +343,23 @@ def test_a_node_whose_new_files_fail_too_heals_only_once(pattern):
 
 
 @pytest.mark.long
+def test_a_node_that_holds_back_does_not_keep_a_blocked_one_from_healing():
+    with Troubled(3) as c:
+        c.prepare()
+        Path(c[1].data_dir, "damaged-recently").mkdir()
+        c.launch()
+        c.wait_ready()
+        write(c, {"other": "<other>" * 1000})
+        [old] = (p for p in c[1].files("state/*.val") if b"<a-7>" in p.read_bytes())
+        c.errors[1].fail("EIO", "r", f"/state/{old.name}")
+        c.cli("get", "a-7", "--timeout=1s", node=1)
+        c[1].says("cannot read a file")
+        strike(c[2], "flip <other> state/*.val")
+        c.swap(3, "other")
+        wait_for(lambda: c[2].files("damaged-*"), "the blocked node to heal", 4 * PATIENCE)
+
+
+@pytest.mark.long
 def test_a_whole_log_rebuilds_an_unreadable_state_without_peers():
     with Troubled(1) as c:
         c.start()

@@ -158,3 +158,16 @@ def test_a_table_that_turns_bad_fails_only_the_reads_that_need_it(one):
     spoil(c, min(c[1].files("state/series/*.ldb")))
     wait_for(lambda: b"is damaged" in c.cli("get", "k01", flags=["--timeout", "1s"]).stderr, "the get to fail")
     assert c.get("late23") == "v"
+
+
+def test_one_failed_read_of_a_table_is_no_damage(one):
+    c = reset(one)
+    c[1].start(env=spoil(c, None) | {"BAD_ONCE": "1"})
+    c.wait_ready(1)
+    if ".ldb" in Path(f"/proc/{c[1].pid}/maps").read_text():
+        pytest.skip("a shared LevelDB maps its tables")
+    spoil(c, min(c[1].files("state/series/*.ldb")))
+    assert c.get("k01")
+    c[1].says("Input/output error")
+    assert "cannot read a file" not in c[1].log()
+    assert c[1].metric("synod_scrub_damaged") == 0

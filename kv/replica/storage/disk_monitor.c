@@ -130,10 +130,16 @@ static bool replaceable(const struct disk_monitor *d, bool verified)
     return source && (d->damage == DAMAGE_STATE || quorum_reached(&ms->voters, sound_logs));
 }
 
-/* Damaged nodes go one by one, the lowest id first, once all have heard of each other. */
+/* Damaged nodes go one by one, the lowest id first, once all have heard of each other. One
+ * may hold back for an hour, and a blocked node that keeps its vote does not wait for that. */
 static bool is_next(const struct disk_monitor *d)
 {
+    enum { BLOCKED_WAIT_US = 60 * 1000 * 1000 };
     const struct members *ms = d->members;
+    const bool waited = d->ctx->now_us >= d->damage_us + BLOCKED_WAIT_US;
+    if (waited && d->status.blocked && d->damage == DAMAGE_STATE) {
+        return true;
+    }
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct peer *peer = &ms->peers[i];
         if (peer->id < d->ctx->self && peer->disk_flaws != 0 && members_ready(ms, peer)) {
