@@ -34,7 +34,9 @@ static void set_values(const struct measured *m, double *values)
 {
     enum { EACH = MEASURED_BUCKETS / COMPARE_RATES_COUNT };
     uint64_t total = 0, below = 0;
-    memcpy(values, m->values, sizeof m->values);
+    for (uint32_t i = 0; i < MEASURES; i++) {
+        values[i] = measured_or_bound(m, i);
+    }
     memcpy(values + COMPARE_SITES, m->sites, sizeof m->sites);
     for (uint32_t i = 0; i < m->buckets / EACH; i++) {
         values[COMPARE_RATES + i] = 0;
@@ -274,7 +276,7 @@ double compare_mean(const struct comparison *c, const struct compare_cell *cell,
 {
     double sum = 0;
     for (uint32_t i = 0; i < cell->count; i++) {
-        sum += compare_trial(c, cell, i)->values[measure];
+        sum += measured_or_bound(compare_trial(c, cell, i), measure);
     }
     return sum / cell->count;
 }

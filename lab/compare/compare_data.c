@@ -42,6 +42,15 @@ static void put_measure(struct json *j, const struct comparison *c, const struct
     struct stats_summary s;
     struct samples samples =
         experiment_samples(&c->e, engine_name(cell->engine), cell->script->name, measure);
+    double median_bound = samples_value(&samples, &(struct number){.stat = STAT_MEDIAN});
+    double mean_bound = samples.count == cell->count ? samples.sum / samples.weight : NAN;
+    samples.count = 0; /* The other fields leave out a trial that has only a bound. */
+    for (uint32_t i = 0; i < c->options->run.trials; i++) {
+        const struct measured *m = compare_trial(c, cell, i);
+        if (outcome_is_measured(m->outcome) && !isnan(m->values[measure])) {
+            samples.values[samples.count++] = m->values[measure];
+        }
+    }
     stats_summary(samples.values, samples.count, &s);
     double *zeros = xcalloc(samples.count + 1, sizeof *zeros);
     const struct stats_paired mean =
@@ -62,6 +71,10 @@ static void put_measure(struct json *j, const struct comparison *c, const struct
     }
     json_bool(j, "sure", s.sure); /* to 95 %, that the median is from low to high */
     json_u64(j, "unfinished", samples.unfinished);
+    if (samples.unfinished > 0) {
+        json_double(j, "median_bound", median_bound);
+        json_double(j, "mean_bound", mean_bound);
+    }
     json_begin_array(j, "samples");
     for (uint32_t i = 0; i < c->options->run.trials; i++) {
         const struct measured *m = compare_trial(c, cell, i);
@@ -372,7 +385,7 @@ static void csv_trial(const struct comparison *c, const struct compare_cell *cel
     (void) fprintf(out, ",%s,", cell->script->scenario.point.value);
     const char *blank = "";
     for (uint32_t i = 0; i < MEASURES && outcome_is_measured(m->outcome); i++) {
-        if ((m->unfinished & MEASURE_BIT(i)) != 0 && !isnan(m->values[i])) {
+        if ((m->unfinished & MEASURE_BIT(i)) != 0 && !isnan(measured_or_bound(m, i))) {
             (void) fprintf(out, "%s%s", blank, measure_word(i));
             blank = " ";
         }

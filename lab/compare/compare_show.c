@@ -58,6 +58,22 @@ static void measures_table(const struct comparison *c, uint32_t script, struct t
     }
 }
 
+/* Puts ">" before a latency of a site if it is only a lower bound in some trial. */
+static void mark_site(const struct comparison *c, const struct compare_cell *cell,
+                      const struct number *n, struct table *t, uint32_t at)
+{
+    uint64_t unfinished = 0;
+    for (uint32_t i = 0; i < c->options->run.trials; i++) {
+        unfinished |= compare_trial(c, cell, i)->sites_unfinished;
+    }
+    double value = experiment_value(&c->e, engine_name(cell->engine), cell->script->name, *n);
+    if ((unfinished & MEASURE_BIT(n->measure - COMPARE_SITES)) != 0 && !isnan(value)) {
+        char text[TABLE_NUMBER_MAX];
+        experiment_text(&c->e, n, value, text);
+        (void) table_set(t, at, ">%s", text);
+    }
+}
+
 void compare_sites(const struct comparison *c, uint32_t script, struct table *t)
 {
     const struct compare_options *o = c->options;
@@ -77,6 +93,7 @@ void compare_sites(const struct comparison *c, uint32_t script, struct table *t)
         for (uint32_t e = 0; e < o->engines_count; e++) {
             experiment_cell(&c->e, engine_name(o->engines[e]), o->scripts[script].name, &n, t,
                             2 + e);
+            mark_site(c, compare_cell(c, script, e), &n, t, 2 + e);
         }
     }
 }

@@ -91,6 +91,7 @@ void compare_trial_real(const struct scenario *scenario, const struct compare_op
                                          MEASURE_MESSAGES, MEASURE_SYNCS, MEASURE_CATCH_UP};
     for (size_t i = 0; i < ARRAY_SIZE(inner) && scenario->engine == &etcd_engine; i++) {
         ret_measured->values[inner[i]] = NAN;
+        ret_measured->bounds[inner[i]] = 0;
     }
     record_release(&record);
     buf_release(&error);

@@ -50,6 +50,7 @@ static void combine(struct record *first, struct record *second, struct measured
         measure_record(second, probed);
         for (size_t i = 0; i < ARRAY_SIZE(taken); i++) {
             m->values[taken[i]] = probed->values[taken[i]];
+            m->bounds[taken[i]] = probed->bounds[taken[i]];
             m->unfinished &= ~MEASURE_BIT(taken[i]);
             m->unfinished |= probed->unfinished & MEASURE_BIT(taken[i]);
         }

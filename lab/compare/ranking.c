@@ -118,7 +118,8 @@ static struct stats_paired pair_up(const struct match *m, const struct situation
     for (uint32_t side = 0; side < SIDES; side++) {
         const struct compare_cell *cell = compare_cell(m->c, s->script, m->engines[side]);
         for (uint32_t i = 0; i < trials; i++) {
-            samples[(side * trials) + i] = compare_trial(m->c, cell, i)->values[s->measure];
+            samples[(side * trials) + i] =
+                measured_or_bound(compare_trial(m->c, cell, i), s->measure);
         }
     }
     struct stats_paired p = stats_paired(samples, samples + trials, trials, m->comparisons);

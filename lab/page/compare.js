@@ -222,13 +222,13 @@ function whileServing({nodes, while_serving: run}) {
 function measureCell(cell, word, unit) {
     const m = cell.measures[word];
     const worst = WORST.includes(word);
-    const value = worst ? m.max : m.median;
+    const value = worst ? m.max : m.median_bound ?? m.median;
     const text = key => measureText(unit, m[key]);
     const count = m.samples.filter(sample => sample !== null).length;
     return value === null ? {text: "–"} : {
         text: (m.unfinished ? ">" : "") + measureText(unit, value), value, replay: cell.replay,
         tone: worst ? (value > 0 ? "bad" : "good") : undefined,
-        details: worst || count < 2 ? undefined
+        details: worst || count < 2 || value !== m.median ? undefined
             : `median of ${count} in ${text("median_low")} to ${text("median_high")} ` +
               `(${m.sure ? "" : "too few for "}95 % confidence), quartiles ${text("p25")} and ` +
               `${text("p75")}, range ${text("min")} to ${text("max")}`

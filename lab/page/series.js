@@ -39,7 +39,10 @@ function engineSeries(scripts, e, word) {
     /** @param {string} caveat */
     const pointsWith = caveat => scripts.map(({series: {value}, engines: {[e]: cell}}) => {
         const m = cell.measures[word];
-        return cell.obstacle || caveatOf(cell) !== caveat || m.mean === null ? [value, null]
+        if (cell.obstacle || caveatOf(cell) !== caveat) {
+            return [value, null];
+        }
+        return m.mean === null ? [value, m.mean_bound ?? null]
             : [value, m.mean, Math.max(m.mean_low ?? m.min, 0), m.mean_high ?? m.max];
     });
     const caveats = new Set(scripts.map(script => caveatOf(script.engines[e])).filter(Boolean));

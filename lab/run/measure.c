@@ -54,13 +54,28 @@ enum measure_unit measure_unit(uint32_t measure)
     return (enum measure_unit) NAMES[measure].unit;
 }
 
-STATIC_ASSERT(MEASURES <= 64, "a set of measures has a bit for each");
+STATIC_ASSERT(MEASURES <= 64 && SITE_VALUES <= 64, "a set of measures has a bit for each");
 
 static void mark_unfinished(struct measured *m, uint32_t measure, bool unfinished)
 {
     if (unfinished) {
         m->unfinished |= MEASURE_BIT(measure);
     }
+}
+
+/* The run ended while a measure still waited for its event, unless the measure has a value. */
+static void cut_off(struct measured *m, uint32_t measure, double waited_us)
+{
+    if (isnan(m->values[measure]) && waited_us > 0) {
+        m->bounds[measure] = fmax(m->bounds[measure], waited_us);
+        mark_unfinished(m, measure, true);
+    }
+}
+
+double measured_or_bound(const struct measured *m, uint32_t measure)
+{
+    ASSERT(measure < MEASURES);
+    return m->bounds[measure] > 0 ? m->bounds[measure] : m->values[measure];
 }
 
 /* Latencies: as HDR histograms, small numbers exactly. */
@@ -287,6 +302,9 @@ static void find_worst_fault(const struct record *r, struct measured *m)
         }
     }
     values[MEASURE_FIRST_COMMIT] = unanswered_us > commit_us ? NAN : commit_us;
+    if (m->writes > 0 || m->probed) {
+        cut_off(m, MEASURE_FIRST_COMMIT, unanswered_us);
+    }
 }
 
 static int compare_u64(const void *a, const void *b)
@@ -377,6 +395,12 @@ static void mark_latencies(const struct record *r, const struct gap *outage, str
     }
     for (size_t i = 0; i < ARRAY_SIZE(latencies); i++) {
         mark_unfinished(m, latencies[i], m->values[latencies[i]] >= least_us);
+    }
+    for (uint32_t i = 0; i < SITE_VALUES; i++) {
+        bool is_latency = i % SITE_MEASURES < SITE_ANSWERED;
+        if (is_latency && m->sites[i] >= least_us) {
+            m->sites_unfinished |= MEASURE_BIT(i);
+        }
     }
 }
 
@@ -515,6 +539,27 @@ static void find_elections(const struct record *r, struct measured *m)
             first(&values[MEASURE_ELECT], cause, e->time_us);
         }
     }
+    uint64_t end_us = record_end_us(r);
+    if (isnan(values[MEASURE_DETECT])) {
+        cause = fault_log_find(&r->faults, end_us);
+    }
+    /* A cluster that still answers writes needs no election. */
+    if (cause != NULL && (m->unfinished & MEASURE_BIT(MEASURE_DOWN)) != 0) {
+        cut_off(m, MEASURE_DETECT, (double) end_us - (double) cause->from_us);
+        cut_off(m, MEASURE_ELECT, (double) end_us - (double) cause->from_us);
+    }
+}
+
+static void find_catch_up(const struct record *r, struct measured *m)
+{
+    const struct catch_up *c = &r->catch_up;
+    m->values[MEASURE_CATCH_UP] = catch_up_longest_us(c);
+    for (uint32_t node = 1; node <= SCENARIO_NODES_MAX; node++) {
+        if ((c->lagging & 1U << node) != 0) {
+            double lag_us = (double) record_end_us(r) - (double) c->nodes[node].returned_us;
+            cut_off(m, MEASURE_CATCH_UP, fmax(lag_us, (double) c->longest_us));
+        }
+    }
 }
 
 /* Costs. */
@@ -606,8 +651,9 @@ void measure_record(const struct record *r, struct measured *m)
     find_worst_fault(r, m);
     m->values[MEASURE_FAULT_PUT] = fault_put_us(r);
     find_majority_calls(r, m->values);
+    measure_sites(r, m->sites);
     find_gaps(r, m);
-    m->values[MEASURE_CATCH_UP] = catch_up_longest_us(&r->catch_up);
+    find_catch_up(r, m);
     m->values[MEASURE_UNSENT] = r->scenario->rate == 0 ? NAN : (double) counted(r, COUNT_MISSED);
     m->values[MEASURE_LEADERS] = NAN;
     m->values[MEASURE_CAMPAIGNS] = NAN;
@@ -619,7 +665,6 @@ void measure_record(const struct record *r, struct measured *m)
     m->values[MEASURE_LOST] = known(r, loss_lost(r->history));
     m->values[MEASURE_DUPLICATED] = known(r, loss_duplicated(r->history));
     find_costs(r, m);
-    measure_sites(r, m->sites);
     if (!run_is_violated(&r->result) && outcome_is_measured(m->outcome)) {
         find_missing(r, m);
     }

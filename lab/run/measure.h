@@ -11,8 +11,9 @@
  * nothing was read back, unless some of it shows.
  *
  * The end of the measurement heals all faults and stops the load. A duration that was not over by
- * then keeps its number, but is *unfinished*: a longer run could make it grow. Only detect,
- * elect and catch_up are NAN instead.
+ * then keeps its number, but is *unfinished*: a longer run could make it grow. If the event that
+ * ends detect, elect, first_commit or catch_up never came, the value is NAN, and measured_or_bound
+ * returns the time until the end.
  *
  *     ok            operations whose last call was answered, also by a lost compare-and-swap. One
  *                   that its client abandoned on purpose is neither ok, failed nor unknown
@@ -149,7 +150,9 @@ struct measured {
     uint64_t writes, reads;  /* acknowledged writes, and linearizable reads until `length` */
     double values[MEASURES]; /* NAN: does not apply */
     uint64_t unfinished;     /* This set of measures has only lower bounds. */
+    double bounds[MEASURES]; /* An unfinished measure whose value is NAN has its bound here. */
     double sites[SITE_VALUES];
+    uint64_t sites_unfinished; /* Bit k says that sites[k] is only a lower bound. */
     uint64_t bucket_us;
     uint32_t buckets;              /* used */
     uint32_t ok[MEASURED_BUCKETS]; /* operations ok in each, also in the warm-up */
@@ -178,6 +181,9 @@ struct measured {
 
 /* The least latency, in us, that is counted in this bucket; the buckets are some 4 % wide. */
 double measured_latency_us(uint32_t bucket);
+
+/* Returns the value of a measure, or its lower bound if the run ended before it had a value. */
+double measured_or_bound(const struct measured *m, uint32_t measure);
 
 void measure_record(const struct record *r, struct measured *ret_measured);
 

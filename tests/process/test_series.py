@@ -155,6 +155,34 @@ def test_a_pause_that_outlasts_the_run_is_marked_and_cannot_win():
     expect(sim("run", file + "@1", "-e", "raft"), GREEN, r"answered write: >\d+ms\n +downtime +>")
 
 
+def test_a_time_whose_event_never_came_is_a_lower_bound():
+    file = write("s.fault", "length {1200,1650}ms warm-up 800ms\nclients 4\nat 1s isolate leader\n")
+    screen, points = compare(file, "-e", "raft", "--trials", 6, "--details")
+    assert re.findall(r"time to (detect|elect) +>\d", screen) == ["detect", "elect", "elect"], screen
+    never, some = (point["engines"][0]["measures"]["elect_us"] for point in points)
+    assert never["median"] is None and never["median_bound"] == 200e3
+    assert 0 < some["samples"].count(None) == some["unfinished"] < 6, some
+    assert some["mean_bound"] == pytest.approx(sum(us or 650e3 for us in some["samples"]) / 6)
+    assert some["mean"] is None and some["max"] < 650e3
+    row = next(csv.DictReader(Path(path("series.csv")).read_text().splitlines()))
+    assert row["elect_us"] == "" and "elect_us" in row["unfinished"].split()
+
+
+def test_a_node_that_still_lags_gives_a_lower_bound():
+    lines = "length 2s warm-up 800ms\nclients 4 sticky leader\nnetwork delay 10ms\n"
+    file = write("s.fault", lines + "at 1s crash follower for {300,995}ms\n")
+    screen, points = compare(file, "-e", "raft", "--trials", 1)
+    assert re.search(r"\n300 .* \d+\n995 .* >5\n", screen), screen
+    assert points[1]["engines"][0]["measures"]["elect_us"]["unfinished"] == 0
+
+
+def test_the_latency_of_a_site_is_marked_if_its_calls_waited_for_the_end():
+    sites = "site a nodes 1 2 clients 2 delays 0 5ms\nsite b nodes 3 clients 2 delays 5ms 0\n"
+    lines = "length 2s warm-up 900ms\nclients 4 timeout 5s\nmix put 1\nat 1s pause all for 5s\n"
+    screen, _ = compare(write("s.fault", sites + lines), "-e", "raft", "--trials", 1, "--details")
+    assert re.search(r"b +writes p50 +\d.*\n *b +writes p99 +>\d", screen), screen
+
+
 def test_the_spacing_of_the_probes_is_no_unfinished_pause():
     file = write("s.fault", "length 2s\nclients 2 think 50ms\nat 1s disk follower slow {2,10}\n")
     assert ">" not in compare(file, "-e", "raft", "--trials", 10)[0]
