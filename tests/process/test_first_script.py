@@ -151,7 +151,7 @@ def test_advice_on_a_ring_names_the_calls_that_raft_leaves_unanswered():
 
 def test_run_in_which_no_write_is_answered_in_time_has_a_pause_of_its_whole_length():
     file = write("first.fault", "length 5s\nat 0 partition 1 | 2 | 3\n")
-    assert pause_ms(expect(sim("run", file, "-e", "raft"), USAGE).stdout) == 5000
+    assert "without an answered write: >5.0s\n" in expect(sim("run", file, "-e", "raft"), USAGE).stdout
 
 
 def test_pause_that_began_in_the_warm_up_says_so():

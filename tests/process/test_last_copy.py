@@ -26,7 +26,7 @@ ACCIDENTS = {
     "marker_deleted": ("rm -f log/CURRENT log/SEGMENTS", DISK, DISK),
     "entries_deleted": ("rm -f log/*.ldb log/*.seg", DISK, DISK),
     "entries_emptied": ("truncate -c -s 0 log/*.ldb log/*.seg", DISK, DISK),
-    "entry_flipped": ("flip <a-39> log/*", DISK, DISK),
+    "entry_flipped": ("flip <a-38> log/*", DISK, DISK),
     "state_deleted": ("rm -r state", MEMORY, GONE),
     "tables_emptied": ("truncate -s 0 state/series/*.ldb", GONE, GONE),
     "values_deleted": ("rm state/*.val", GONE, GONE),
@@ -69,6 +69,13 @@ def watch(node, key, **more):
 
 def compare(node, key, **more):
     return next(post(node, "kv/txn", compare=[{"key": b64(key), "target": "VALUE", "value": ""}], **more))
+
+
+def last_page_of_log(node):
+    page = {"next": 1}
+    while "next" in page:
+        page = next(post(node, "live/log", to=1000, **{"from": page["next"]}))
+    return page
 
 
 def look(c):
@@ -149,7 +156,7 @@ def test_accident(accident, store, when, nodes):
         if when != "stopped":
             for node in c.nodes.values():
                 if accident == "entry_flipped":  # Only a read or a scrub finds it.
-                    assert "damaged" in next(post(node, "live/log", to=1000))["message"]
+                    assert "damaged" in last_page_of_log(node)["message"]
                 wait_for(lambda node=node: re.search(NOTICED, node.log()), "the node to notice")
             databases = 3 if store == "leveldb" else 2
             if accident.startswith("wal"):
