@@ -17,6 +17,9 @@ def advertising(address_of):
             start_as_etcd(n, c.nodes.values(), f"--advertise-client-urls=http://{address}")
         c.wait_ready()
         wait_for(lambda: all(text_of(c.cli("members", node=i)).count(address) == 3 for i in c.ids), "the addresses")
+        # The list shows an address as soon as a hello names it, but `status` only once it is committed.
+        for n in c.nodes.values():
+            n.says("configuration 3")
         yield c
 
 
