@@ -83,8 +83,8 @@ void damaged_keys_log_take(struct damaged_keys *keys, struct damaged_key *key,
     }
     if (is_new) {
         keys->logged[keys->count++] = key->revision;
-        DIAG_WARN("the value of %.*s at revision %" PRId64 " %s on this node",
-                  (int) key->name.size, (const char *) key->name.data, key->revision.main,
+        DIAG_WARN("the value of %.*s at revision %" PRId64 " %s on this node", (int) key->name.size,
+                  (const char *) key->name.data, key->revision.main,
                   number == 0 ? "is damaged" : "cannot be read");
     }
     buf_release(&key->name);
