@@ -56,15 +56,18 @@ int member_finder_add(struct cli *cli, const struct cli_node_status *rows, uint3
 struct found_member member_finder_find(struct cli *cli, const struct cli_node_status *rows,
                                        struct sought_member m)
 {
-    enum { ADVERTISED = 1, RESPONDS_AS_GUEST = 2, RESPONDS = 4 };
+    enum { ADVERTISED = 1, PREFERRED = 1, RESPONDS_AS_GUEST = 2, RESPONDS = 4 };
     struct found_member found = {-1,
                                  {.outcome = CLIENT_UNREACHABLE,
                                   .error = "its client address is unknown; " LIST_IT}};
     uint32_t best = ADVERTISED;
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
-        uint32_t rank = has_address(cli->endpoints[i], m) ? ADVERTISED : 0;
+        const bool advertised = has_address(cli->endpoints[i], m);
+        uint32_t rank = advertised ? ADVERTISED : 0;
         if (is_member(&rows[i], m)) {
-            rank += (cli->guests >> i & 1) != 0 ? RESPONDS_AS_GUEST : RESPONDS;
+            const bool preferred = m.shares_address ? !advertised : advertised;
+            rank = (cli->guests >> i & 1) != 0 ? RESPONDS_AS_GUEST : RESPONDS;
+            rank += preferred ? PREFERRED : 0;
         }
         if (rank >= best) {
             best = rank;
@@ -110,7 +113,7 @@ static bool take_row(struct cli *cli, struct cli_node_status *rows, struct sough
 static struct sought_member listed(const struct cli_node_status *witness, size_t index)
 {
     const Api__ConfigurationMember *m = witness->known->members[index];
-    return (struct sought_member) {witness->status->header->cluster_id, m->id, m->client};
+    return (struct sought_member) {witness->status->header->cluster_id, m->id, m->client, false};
 }
 
 int member_finder_add_missing(struct cli *cli, struct cli_node_status *rows, uint32_t witness)

@@ -18,6 +18,7 @@ struct sought_member {
     uint64_t cluster;
     uint64_t id;
     const char *address; /* The member advertises this endpoint, or "". */
+    bool shares_address; /* Another member is known to advertise it, too. */
 };
 
 struct found_member {
@@ -31,7 +32,7 @@ int member_finder_add(struct cli *cli, const struct cli_node_status *rows, uint3
                       struct sought_member m);
 
 /* Finds the member among the rows. Its advertised address is preferred, because a given one may be
- * a load balancer. */
+ * a load balancer. If it shares that address with other members, any other one is preferred. */
 struct found_member member_finder_find(struct cli *cli, const struct cli_node_status *rows,
                                        struct sought_member m);
 

@@ -65,8 +65,8 @@ def test_given_endpoints_replace_advertised_ones_that_do_not_work():
 class Balancer(Proxy):
     """Passes the call for a hash to another node than all other calls."""
 
-    def __init__(self, usual, other):
-        super().__init__(usual.client_port)
+    def __init__(self, usual, other, own_port=0):
+        super().__init__(usual.client_port, own_port)
         self.other = Proxy(other.client_port)
 
     def call(self, method, request):
@@ -84,6 +84,12 @@ def test_advertised_addresses_come_before_a_load_balancer():
         c.start()
         with closing(Balancer(c[3], c[1])) as balancer:
             assert hashed(c, endpoints=[balancer.endpoint]) == (OK, [1, 2, 3])
+
+
+def test_given_endpoints_come_before_a_load_balancer_that_all_advertise():
+    port = free_ports(1)[0]
+    with advertising(lambda _: f"127.0.0.1:{port}") as c, closing(Balancer(c[3], c[1], port)):
+        assert hashed(c) == (OK, [1, 2, 3])
 
 
 def test_a_tunnel_reaches_its_member_and_vouches_for_no_other():

@@ -66,7 +66,7 @@ static const Api__StatusResponse *status_of(struct cli *cli, const Api__AlarmRes
     if (rows == NULL || list->header == NULL) {
         return NULL;
     }
-    const struct sought_member member = {list->header->cluster_id, id, ""};
+    const struct sought_member member = {list->header->cluster_id, id, "", false};
     return member_finder_find(cli, rows, member).is.status;
 }
 

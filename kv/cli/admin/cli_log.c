@@ -81,7 +81,8 @@ static void add_member(struct query *q, const struct cli_node_status *rows,
 {
     const uint64_t cluster_id = cluster->witness->status->header->cluster_id;
     const struct found_member found =
-        member_finder_find(q->cli, rows, (struct sought_member) {cluster_id, m->id, m->client});
+        member_finder_find(q->cli, rows,
+                           (struct sought_member) {cluster_id, m->id, m->client, false});
     const uint32_t i = q->grid.count++;
     q->sources[i] = (struct source) {.id = m->id, .endpoint = found.endpoint, .next = 1};
     q->grid.columns[i].name = m->name[0] != '\0' ? m->name : cli_format(q->cli, "%u", m->id);

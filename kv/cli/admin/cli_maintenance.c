@@ -31,6 +31,21 @@ struct nodes {
     uint32_t count;
 };
 
+static const char *address_of(const Api__Member *m)
+{
+    const char *url = m->n_clienturls > 0 ? m->clienturls[0] : "";
+    return strncmp(url, "http://", 7) == 0 ? url + 7 : url;
+}
+
+static bool is_shared(const Api__MemberListResponse *list, const char *address)
+{
+    size_t members = 0;
+    for (size_t i = 0; i < list->n_members; i++) {
+        members += strcmp(address_of(list->members[i]), address) == 0;
+    }
+    return members > 1;
+}
+
 /* Makes a node for each member. It uses MemberList, so that the commands also work with etcd. */
 static int list_members(struct cli *cli, struct nodes *nodes)
 {
@@ -57,12 +72,11 @@ static int list_members(struct cli *cli, struct nodes *nodes)
     const uint64_t cluster = list->header == NULL ? 0 : list->header->cluster_id;
     for (size_t i = 0; code == CLI_OK && i < list->n_members && i < CLIENT_ENDPOINTS_MAX; i++) {
         const Api__Member *m = list->members[i];
-        const char *url = m->n_clienturls > 0 ? m->clienturls[0] : "";
-        url += strncmp(url, "http://", 7) == 0 ? 7 : 0;
+        const char *url = address_of(m);
         if (m->islearner) {
             cli_note("skipping member %.60s: a learner does not accept this call", m->name);
         } else if (url[0] != '\0' || m->name[0] != '\0') { /* else it has never started */
-            const struct sought_member member = {cluster, m->id, url};
+            const struct sought_member member = {cluster, m->id, url, is_shared(list, url)};
             nodes->at[nodes->count++] = (struct node){.member = member, .name = m->name};
             code = member_finder_add(cli, rows, given, member);
         }

@@ -276,7 +276,7 @@ static void add_member(struct trace_reader *r, const struct cli_node_status *row
                        const Api__ConfigurationMember *m)
 {
     const struct found_member found =
-        member_finder_find(r->cli, rows, (struct sought_member) {cluster, m->id, m->client});
+        member_finder_find(r->cli, rows, (struct sought_member) {cluster, m->id, m->client, false});
     if (found.endpoint < 0 || r->count == ARRAY_SIZE(r->nodes)) {
         return;
     }

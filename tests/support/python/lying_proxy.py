@@ -117,9 +117,9 @@ class Stream:
 
 
 class Proxy:
-    def __init__(self, port: int) -> None:
+    def __init__(self, port: int, own_port: int = 0) -> None:
         self.port = port
-        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.listener = socket.create_server(("127.0.0.1", own_port))
         self.endpoint = f"127.0.0.1:{self.listener.getsockname()[1]}"
         self.node = Caller(port)
         self.node.socket.sendall(OPEN_WINDOWS)
