@@ -1,5 +1,6 @@
 """A block whose read fails with EIO is damage, but a passing fault is not (docs/guide/disks.md)."""
 
+import errno
 import os
 import subprocess
 from pathlib import Path
@@ -30,7 +31,7 @@ static int bad(int fd, size_t size, off_t at) {
     over = st.st_size == 0;
     if (at >= st.st_size || at >= from + 4096 || at + (off_t) size <= from) return 0;
     over = getenv("BAD_ONCE") != NULL;
-    errno = EIO;
+    errno = getenv("BAD_ERRNO") ? atoi(getenv("BAD_ERRNO")) : EIO;
     return 1;
 }
 ssize_t read(int fd, void *p, size_t n) {
@@ -171,3 +172,17 @@ def test_one_failed_read_of_a_table_is_no_damage(one):
     c[1].says("Input/output error")
     assert "cannot read a file" not in c[1].log()
     assert c[1].metric("synod_scrub_damaged") == 0
+
+
+@pytest.mark.parametrize("number", [errno.EIO, errno.EBADMSG, errno.EUCLEAN])
+def test_a_write_outlasts_one_failed_read_of_a_table(one, number):
+    c = reset(one)
+    c[1].start(env=spoil(c, None) | {"BAD_ONCE": "1", "BAD_ERRNO": str(number)})
+    c.wait_ready(1)
+    if ".ldb" in Path(f"/proc/{c[1].pid}/maps").read_text():
+        pytest.skip("a shared LevelDB maps its tables")
+    spoil(c, min(c[1].files("state/series/*.ldb")))
+    c.cli("txn", stdin='value("k01") != "x"\n\nput k a\n\nput k b\n\n')
+    c[1].says(os.strerror(number))
+    assert c[1].running()
+    assert c.get("k") == "a"
