@@ -3,8 +3,11 @@
  * open. The store has to report that, or else keep every row.
  */
 #include <glob.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "kv/disk/store_guard.h"
@@ -12,10 +15,12 @@
 #include "tests/support/test.h"
 #include "tests/support/test_store.h"
 
-enum { SERIES = 's', LARGE = 9000 };
+enum { SERIES = 's', LARGE = 9000, ROOMY_MIB = 1000, TIGHT_MIB = 8 };
 enum accident { DELETED, EMPTIED, EMPTIED_AND_WRITTEN, ACCIDENTS };
 
 static uint8_t batches;
+static uint32_t free_mib = ROOMY_MIB;
+static struct test_store *_Atomic write_at_next_sync;
 
 /* Writes a row of the series, and one outside it. */
 static void write_batch(struct test_store *t)
@@ -29,6 +34,25 @@ static void write_batch(struct test_store *t)
     assert_ok(store_write(t->store, batch, true));
     store_batch_free(batch);
     batches++;
+}
+
+int fake_statvfs(const char *path, struct statvfs *fs) __asm__("statvfs");
+int fake_statvfs(const char *path, struct statvfs *fs)
+{
+    (void) path;
+    *fs = (struct statvfs) {.f_frsize = 1 << 20, .f_blocks = ROOMY_MIB, .f_bavail = free_mib};
+    return 0;
+}
+
+/* A compaction syncs its table after it has begun a new write-ahead file. */
+int write_and_sync(int fd) __asm__("fdatasync");
+int write_and_sync(int fd)
+{
+    struct test_store *t = atomic_exchange(&write_at_next_sync, NULL);
+    if (t != NULL) {
+        write_batch(t);
+    }
+    return (int) syscall(SYS_fdatasync, fd);
 }
 
 static void expect_all_rows(struct test_store *t)
@@ -176,4 +200,32 @@ TEST(test_store_guard_empty_file_after_a_compaction_is_no_loss)
     assert_true(store_reclaim(t->store, bytes_str("a"), bytes_str("z"), 0));
     assert_ok(store_guard(t->store, STORE_GUARD_GLANCE, NULL));
     test_store_free(t);
+}
+
+TEST(test_store_guard_saves_a_write_beside_a_compaction_also_on_a_tight_disk)
+{
+    for (uint32_t step = 0; step < 2 * ACCIDENTS; step++) {
+        struct test_store *t = test_store_new(&store_leveldb_ops);
+        batches = 0;
+        test_store_open(t, true);
+        write_batch(t);
+        write_at_next_sync = t;
+        assert_true(store_reclaim(t->store, bytes_str("a"), bytes_str("z"), 0));
+        assert_int_equal(batches, 2);
+
+        const enum accident accident = step % ACCIDENTS;
+        glob_t files = files_of(t, "*.log");
+        assert_int_equal(files.gl_pathc, 1);
+        assert_ok(accident == DELETED ? unlink(files.gl_pathv[0]) : truncate(files.gl_pathv[0], 0));
+        globfree(&files);
+        if (accident == EMPTIED_AND_WRITTEN) {
+            write_batch(t);
+        }
+
+        free_mib = step < ACCIDENTS ? ROOMY_MIB : TIGHT_MIB;
+        assert_int_not_equal(store_check_files(t->store, NULL), ERR_CORRUPT);
+        free_mib = ROOMY_MIB;
+        expect_all_rows(t);
+        test_store_free(t);
+    }
 }
