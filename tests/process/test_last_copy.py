@@ -148,7 +148,8 @@ def test_accident(accident, store, when, nodes):
     command, if_running, if_stopped = ACCIDENTS[accident]
     outcome = if_stopped if when == "stopped" else if_running
     with cluster(nodes, store) as c:
-        keys, revision = fill(c, large=outcome != MEMORY)  # A node does not keep its value files open.
+        large = outcome != MEMORY  # A node does not keep its value files open.
+        keys, revision = fill(c, large, log_buffered=accident.startswith("wal") and when != "stopped")
         if when == "stopped":
             c.stop()
         for node in c.nodes.values():

@@ -38,14 +38,20 @@ def write(c, keys):
     return int(header["revision"])
 
 
-def fill(c, large=True):
-    """The old keys are then only in tables and value files, and the new ones in write buffers."""
+def fill(c, large=True, log_buffered=False):
+    """The old keys are then only in tables and value files, and the new ones in write buffers.
+
+    The first trim after a start moves the log's buffer into a table, unless `log_buffered` puts that trim off.
+    """
     old = {f"a-{i}": f"<a-{i}>" * (1000 if large and i == 7 else 1) for i in range(40)}
     new = {f"b-{i}": "new" for i in range(3)}
     c.start()
     write(c, old)
     wait_for(lambda: all(c[i].metric("synod_log_first_index") > 12 for i in c.ids), "the trim")
     c.stop()
+    if log_buffered:
+        c.sections["limits"]["log_keep_entries"] = 1000
+        c.write_config()
     c.start()
     return old | new, write(c, new)
 
