@@ -4,6 +4,7 @@
  */
 #include "lab/scenario/scenario.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -520,4 +521,80 @@ TEST(test_scenario_as_people_save_it_is_the_same_scenario)
         assert_int_equal(s.loss_permyriad, 50);
         scenario_release(&s);
     }
+}
+
+static const struct {
+    const char *name;
+    const char *form;
+} STEPS[] = {
+#define X(name, form, ...) {"STEP_" #name, form},
+    SCENARIO_STEP_MAP(X)
+#undef X
+};
+
+static const char *read_text(const char *path, struct buf *text)
+{
+    buf_init(text, 16 * (size_t) TEXT_MAX);
+    assert_ok(scenario_read_file(path, text, NULL));
+    assert_ok(buf_append(text, "", 1));
+    return (const char *) text->data;
+}
+
+/* Returns whether a table row before the next heading has code in its first cell that begins with
+ * these words. */
+static bool has_row(const char *section, const char *words)
+{
+    const size_t size = strlen(words);
+    bool first_cell = false;
+    assert_non_null(section);
+    for (const char *p = section + 1; *p != '\0' && strncmp(p, "\n#", 2) != 0; p++) {
+        first_cell = *p == '|' ? p[-1] == '\n' : first_cell;
+        if (first_cell && *p == '`' && strncmp(p + 1, words, size) == 0 &&
+            (p[size + 1] == ' ' || p[size + 1] == '`')) {
+            return true;
+        }
+    }
+    return false;
+}
+
+TEST(test_scenario_faults_are_in_the_reference)
+{
+    struct buf text;
+    uint32_t missing = 0;
+    const char *page = read_text("docs/reference/fault-language.md", &text);
+    for (size_t i = 0; i < ARRAY_SIZE(STEPS); i++) {
+        const char *form = STEPS[i].form;
+        char word[32];
+        char words[64];
+        const bool disk = sscanf(form, "disk NODE %31s", word) == 1;
+        const bool clock = sscanf(form, "clock NODE %31s", word) == 1;
+        assert_true(disk || clock || sscanf(form, "%31s", word) == 1);
+        (void) snprintf(words, sizeof words, "%s%s", clock ? "clock N " : "", word);
+        if (!has_row(strstr(page, disk ? "| `disk N ...`" : "## Faults"), words)) {
+            print_message("docs/reference/fault-language.md lacks a row for `%s`\n", form);
+            missing++;
+        }
+    }
+    buf_release(&text);
+    assert_int_equal(missing, 0);
+}
+
+/* A missing row reads as zeros, so the fault would go uncounted. The tables are private. */
+TEST(test_scenario_faults_have_a_row_in_the_runner)
+{
+    struct buf text;
+    const char *source = read_text("lab/run/run_step.c", &text);
+    for (uint8_t kind = 0; kind < (uint8_t) STEP_KINDS; kind++) {
+        const bool needs_none = scenario_step_reconfigures(kind) || kind == STEP_JOIN ||
+                                kind == STEP_UPGRADE || kind == STEP_DOWNGRADE;
+        char row[64];
+        char label[64];
+        (void) snprintf(row, sizeof row, "[%s] =", STEPS[kind].name);
+        (void) snprintf(label, sizeof label, "case %s:", STEPS[kind].name);
+        if (!needs_none && strstr(source, row) == NULL && strstr(source, label) == NULL) {
+            fail_msg("%s needs a row in lab/run/run_step.c: in `faults`, or for a link in `counts`",
+                     STEPS[kind].name);
+        }
+    }
+    buf_release(&text);
 }
