@@ -382,12 +382,11 @@ static void csv_trial(const struct comparison *c, const struct compare_cell *cel
             (void) fprintf(out, ",%s", !ended ? "" : m->estimated ? "yes" : "no");
         }
     }
-    (void) fprintf(out, ",%s,", cell->script->scenario.point.value);
-    const char *blank = "";
-    for (uint32_t i = 0; i < MEASURES && outcome_is_measured(m->outcome); i++) {
-        if ((m->unfinished & MEASURE_BIT(i)) != 0 && !isnan(measured_or_bound(m, i))) {
-            (void) fprintf(out, "%s%s", blank, measure_word(i));
-            blank = " ";
+    (void) fprintf(out, ",%s", cell->script->scenario.point.value);
+    for (uint32_t i = 0; i < MEASURES; i++) {
+        if (measure_unit(i) == MEASURE_UNIT_TIME) {
+            bool has_time = outcome_is_measured(m->outcome) && !isnan(measured_or_bound(m, i));
+            (void) fprintf(out, ",%d", has_time && (m->unfinished & MEASURE_BIT(i)) != 0);
         }
     }
     (void) fputs("\r\n", out);
@@ -400,7 +399,14 @@ void compare_csv(const struct comparison *c, FILE *out)
     for (uint32_t i = 0; i < MEASURES; i++) {
         (void) fprintf(out, ",%s%s", measure_word(i), i == MEASURE_SLOW ? ",down_estimated" : "");
     }
-    (void) fputs(",series_value,unfinished\r\n", out);
+    /* Further columns hold only numbers, because programs convert each that they do not know. */
+    (void) fputs(",series_value", out);
+    for (uint32_t i = 0; i < MEASURES; i++) {
+        if (measure_unit(i) == MEASURE_UNIT_TIME) {
+            (void) fprintf(out, ",%s_unfinished", measure_word(i));
+        }
+    }
+    (void) fputs("\r\n", out);
     for (uint32_t i = 0; i < o->scripts_count * o->engines_count; i++) {
         for (uint32_t t = 0; t < o->run.trials; t++) {
             csv_trial(c, &c->cells[i], compare_trial(c, &c->cells[i], t), out);

@@ -26,7 +26,9 @@ def test_each_point_is_the_script_with_its_values(flags):
     file = write("my series.fault", BRIEF + "network delay {1, 2.5}ms # {\nnodes {3,5}\n")
     screen, points = compare(file, "--trials", 2, *flags)
     rows = list(csv.reader(Path(path("series.csv")).read_text().splitlines()))
-    assert [row[-2] for row in rows] == ["series_value"] + ["1"] * 6 + ["2.5"] * 6
+    at = rows[0].index("series_value")
+    assert [row[at] for row in rows[1:]] == ["1"] * 6 + ["2.5"] * 6
+    assert all(cell.isdigit() for row in rows[1:] for cell in row[at + 1 :])
     assert [(p["series"]["axis"], p["series"]["value"]) for p in points] == [("one-way delay, ms", x) for x in (1, 2.5)]
     assert "\n2.5 " in screen and "throughput" in screen and "p99" in screen
     assert max(len(line) for line in screen.splitlines() if not line.startswith("wrote")) <= 80
@@ -147,7 +149,7 @@ def test_a_pause_that_outlasts_the_run_is_marked_and_cannot_win():
     pauses = [cell["measures"]["pause_us"] for point in points for cell in point["engines"]]
     assert [pause["unfinished"] for pause in pauses] == [0, 6, 6, 6] and 390e3 < pauses[1]["mean"] < 450e3
     rows = csv.DictReader(Path(path("series.csv")).read_text().splitlines())
-    assert ["pause_us" in row["unfinished"].split() for row in rows] == [False] * 6 + [True] * 18
+    assert [row["pause_us_unfinished"] for row in rows] == ["0"] * 6 + ["1"] * 18
     rows = json.loads(Path(path("series.json")).read_text())["verdicts"][0]["rows"]
     one, both = (row[2]["text"] for row in rows if row[1]["text"] == "longest pause")
     assert "Some pauses of Basic Paxos and Raft were not compared" in screen
@@ -165,7 +167,7 @@ def test_a_time_whose_event_never_came_is_a_lower_bound():
     assert some["mean_bound"] == pytest.approx(sum(us or 650e3 for us in some["samples"]) / 6)
     assert some["mean"] is None and some["max"] < 650e3
     row = next(csv.DictReader(Path(path("series.csv")).read_text().splitlines()))
-    assert row["elect_us"] == "" and "elect_us" in row["unfinished"].split()
+    assert row["elect_us"] == "" and row["elect_us_unfinished"] == "1"
 
 
 def test_a_node_that_still_lags_gives_a_lower_bound():
