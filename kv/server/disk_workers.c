@@ -321,7 +321,8 @@ static void fetch_blocks(struct disk_workers *w, const struct disk_job *job)
     const int number = job->number;
     const bool lacks_resources = number == EMFILE || number == ENFILE || number == ENOMEM;
     const bool lacks_rights = number == EACCES || number == EPERM;
-    const bool may_pass = lacks_resources || lacks_rights || errno_is_medium(number);
+    const bool is_away = number == ENOENT;
+    const bool may_pass = lacks_resources || lacks_rights || is_away || errno_is_medium(number);
     if (job->err != ERR_STATE_DAMAGED && !may_pass) {
         stop_for_read(w, job); /* As with ESTALE, only a start may get files that work. */
     } else if (number != 0) {

@@ -482,3 +482,16 @@ def test_a_refused_copy_stays_down_although_it_cannot_read():
         copy.start(*flags, config=c.config_path, env=errors.environment | UNIT_ENVIRONMENT)
         assert copy.wait(3 * PATIENCE) == LOCAL
         assert "running elsewhere" in copy.log()
+
+
+@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=pytest.mark.long)])
+def test_a_table_that_is_away_at_its_first_read_has_not_lost_its_rows(nodes):
+    with Troubled(nodes) as c:
+        c.prepare()
+        c.launch()
+        c.wait_ready()
+        with TROUBLES["dir_away"](c):
+            assert c.cli("get", "a-20", node=1, flags=["--timeout=1s"]).returncode != OK
+            c.swap(1, "a-20")
+            assert c.running() == c.ids
+        c.assert_whole()

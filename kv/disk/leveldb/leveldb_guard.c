@@ -36,7 +36,7 @@ void leveldb_guard_release(struct leveldb_guard *g)
 }
 
 /* LevelDB creates and deletes files by their paths, so it would ruin a copy in this place. */
-static bool is_in_place(const struct leveldb_guard *g)
+bool leveldb_guard_is_in_place(const struct leveldb_guard *g)
 {
     struct stat st;
     return stat(g->manifest_path, &st) == 0 && st.st_ino == g->manifest.st_ino &&
@@ -124,7 +124,7 @@ int leveldb_guard_look(const struct leveldb_guard *g, uint64_t tables, enum leve
                     store_dir_path(g->dir), g->manifest_path);
     }
     struct census c = {.dir = g->dir};
-    if (store_dir_visit(g->dir, count_file, &c) != 0 || !is_in_place(g)) {
+    if (store_dir_visit(g->dir, count_file, &c) != 0 || !leveldb_guard_is_in_place(g)) {
         return ERR_NOT_FOUND;
     }
     if (!c.has_manifest) {

@@ -25,6 +25,9 @@ MUST_USE int leveldb_guard_init(struct leveldb_guard *g, const struct store_dir 
                                 struct error *error);
 void leveldb_guard_release(struct leveldb_guard *g);
 
+/* Returns whether the directory's path still leads to this database. Any thread may call it. */
+bool leveldb_guard_is_in_place(const struct leveldb_guard *g);
+
 /* Checks that the database has all its files, and `tables` tables. LevelDB may compact meanwhile.
  * Errors: ERR_CORRUPT (a file other than the write-ahead file is lost), ERR_NOT_FOUND (the files
  * cannot be listed, or their path leads elsewhere). */
