@@ -311,12 +311,15 @@ void observer_flushing(struct observer *o, uint32_t node, uint64_t index)
 
 /* Messages. */
 
-/* C11: a giver sends what was chosen below the end, and its last term there. */
+/* C11: a giver sends what was chosen below the end, and its last term there. That term is fixed
+ * once the write of C2 is durable. Until then a reply may have been queued in an earlier term, or a
+ * crash may undo the end, and the term that committed the entries is enough (Raft 5.4). */
 static void pull_reply_sent(struct observer *o, const struct obs_node *n, const struct message *m)
 {
     const struct obs_era *era = observer_era_numbered(o, m->ctx);
-    bool good = RULE(o, era != NULL && m->epoch >= era->last_epochs[n->id], "C11", n,
-                     at(0, m->epoch), "serves entries, but not with its last term", at(0, 0));
+    bool good = RULE(o, era != NULL && (era == n->era || m->epoch >= era->last_epochs[n->id]),
+                     "C11", n, at(0, m->epoch), "serves entries, but not with its last term",
+                     at(0, 0));
     for (uint32_t i = 0; good && i < m->entries_count; i++) {
         const struct entry *entry = &m->entries[i];
         const struct obs_place *p = observer_place_find(o, entry->index);

@@ -27,6 +27,8 @@
 /* Raft: slot 2 ends configuration 0; a quorum holds slot 3 too. Then node 1 knows of the end. */
 #define STOP ONE "write 12 2@1=raft1 3@1=8;"
 #define ENDED STOP "commit 1 2; end 1 2=raft1;"
+/* The same, but node 1 enters term 2 in its last turn. */
+#define ENDED_LATER STOP "commit 1 2; became_follower 1 epoch=2; end 1 2=raft1;"
 /* The write that begins configuration 1; nodes 1 and 2 have made it. */
 #define BEGIN " sign cut=3 epoch=1:1 vote=1 commit=2 2@1:0=raft1;"
 #define BEGUN ENDED "commit 2 1; end 2 2=raft1 from=1; write 12" BEGIN
@@ -403,6 +405,15 @@ static const struct observer_case cases[] = {
      "hand 3 1@1=7"},
     {"entries given without the last term", RAFT, "C11",
      BEGUN "send 1 pull_reply to=3 epoch=1 1@1=7", "send 1 pull_reply to=3 1@1=7"},
+    {"reply that was queued before the last term", RAFT, "C11",
+     ENDED_LATER "hand 1" BEGIN "send 1 pull_reply to=3 epoch=1 1@1=7; sync 1",
+     "send 1 pull_reply to=3 epoch=1 1@1=7"},
+    {"queued reply without the term of the commit", RAFT, "C11", ENDED_LATER "hand 1" BEGIN,
+     "send 1 pull_reply to=3 1@1=7"},
+    {"last term lost in a crash, together with the end", RAFT, NULL,
+     ENDED_LATER "restart 1 epoch=1 vote=1 1@1=7 2@1=raft1 3@1=8;"
+                 "send 1 pull_reply to=3 epoch=1 1@1=7",
+     NULL},
 
     /* Snapshots. */
     {"log goes on behind a snapshot", RAFT, NULL,

@@ -110,6 +110,30 @@ TEST(test_border_record_keeps_the_higher_of_the_own_term_and_that_of_the_peer)
     }
 }
 
+/* C11: a reply may leave after its giver has entered a later term. Here the entry is of term 3, the
+ * reply of term 5, and the configuration ends in term 6. */
+TEST(test_border_reply_from_before_the_last_term_shuts_out_older_leaders)
+{
+    start_member();
+    hear(2, PULL_REPLY, .epoch = 5, .pos.index = 2, WITH({3, 3, command(3)}));
+    for (uint32_t life = 0; life < 2; life++) {
+        hear(3, RAFT_APPEND, .epoch = 4, .pos = {2, 1}, WITH({3, 4, command(9)}));
+        const struct message *reply = sent(RAFT_APPEND_REPLY, 3);
+        assert_true(reply == NULL || reply->reject);
+        assert_int_equal(command_at(3), 3);
+        restart();
+    }
+    hear(2, RAFT_APPEND, .epoch = 5, .pos = {3, 3}, .commit = 3, WITH({4, 5, command(4)}));
+    const struct configuration next = successor_of(&founders);
+    struct stop_sign sign = signed_by(2, &next, 4);
+    sign.epoch = 6;
+    tell(sign);
+    restart();
+    assert_int_equal(status().configuration, 1);
+    assert_int_equal(e.signs[0].epoch, 6);
+    assert_int_equal(command_at(3), 3);
+}
+
 /* C1, C2. */
 TEST(test_border_node_neither_takes_nor_gives_entries_until_its_write_is_durable)
 {
