@@ -493,5 +493,7 @@ def test_a_table_that_is_away_at_its_first_read_has_not_lost_its_rows(nodes):
         with TROUBLES["dir_away"](c):
             assert c.cli("get", "a-20", node=1, flags=["--timeout=1s"]).returncode != OK
             c.swap(1, "a-20")
+            c[1].says("its directory was moved")
+            wait_for(lambda: not c[1].ready(), "the probe to fail")
             assert c.running() == c.ids
         c.assert_whole()

@@ -2,6 +2,7 @@
  * test_store_guard.c - each file of each kind of store is deleted or emptied while the store is
  * open. The store has to report that, or else keep every row.
  */
+#include <errno.h>
 #include <glob.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -228,4 +229,23 @@ TEST(test_store_guard_saves_a_write_beside_a_compaction_also_on_a_tight_disk)
         expect_all_rows(t);
         test_store_free(t);
     }
+}
+
+TEST(test_store_guard_key_is_not_missing_while_its_directory_is_away)
+{
+    char moved[2 * TEMPDIR_PATH_MAX];
+    const struct bytes key = bytes_of((uint8_t[]) {'a', batches}, 2);
+    struct test_store *t = test_store_new(&store_leveldb_ops);
+    test_store_open(t, true);
+    write_batch(t);
+    store_flush(t->store);
+    test_store_open(t, false);
+    (void) snprintf(moved, sizeof moved, "%s/moved", t->dir);
+    assert_ok(rename(t->path, moved));
+    assert_int_equal(store_get(t->store, key, &t->value), ERR_IO);
+    assert_int_equal(store_last_errno(t->store), ENOENT);
+    assert_ok(rename(moved, t->path));
+    assert_ok(store_get(t->store, key, &t->value));
+    assert_int_equal(store_get(t->store, bytes_str("b"), &t->value), ERR_NOT_FOUND);
+    test_store_free(t);
 }
