@@ -306,10 +306,19 @@ def test_a_log_is_not_reopened_before_the_rest_of_the_directory_is_back(name):
         assert_serves_again(c, "v")
 
 
+def wait_until_trimmed(node):
+    """Waits for an empty log, and for the end of the compaction that a node's first trim starts."""
+    log = Path(node.data_dir, "log")
+    wait_for(lambda: node.metric("synod_log_first_index") > node.metric("synod_log_last_index"), "the last trim")
+    wait_for(lambda: "compacted to" in (log / "LOG").read_text(), "the compaction")
+    wait_for(lambda: len(list(log.glob("*.ldb"))) == 1, "the deletion of the old tables")
+
+
 def test_a_log_is_not_reopened_beside_a_state_that_ends_before_it():
-    with Cluster(nodes=1, sections=settings(STORES[0]) | {"limits": {"log_keep_entries": 0}}) as c:
+    with Cluster(nodes=1, sections=settings("leveldb") | {"limits": {"log_keep_entries": 0}}) as c:
         c.start()
         wait_for(lambda: c.put("k", "v") or c[1].metric("synod_log_first_index") > 2, "a trim")
+        wait_until_trimmed(c[1])
         away = take_log_away(c[1])
         state = Path(c[1].data_dir, "state")
         file = newest_file_in(state)
