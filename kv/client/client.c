@@ -105,7 +105,7 @@ static void fire(struct timer *t)
     case OP_SENT:
         client_op_attempt_timed_out(op);
         return;
-    case OP_WAITING: /* for a login, or the kind of the server */
+    case OP_WAITING: /* for a connection, a login, or the kind of the server */
         list_remove(&op->node);
         client_op_move_on(op);
         return;

@@ -20,7 +20,8 @@
  *
  * A node that has failed a call is avoided: calls for any endpoint go to the one whose last failure
  * is longest ago. Answers to other calls do not change that order, because a node with a bad disk
- * still answers many. A call for one endpoint never moves, but its failure counts, too.
+ * still answers many. A call for one endpoint never moves, but its failure counts, too. A call
+ * waits at most attempt_ms for a connection if an endpoint that it has not tried is connected.
  *
  * Without `retry`, no server sees a call twice. Only a call for any endpoint that HTTP/2 proves
  * unseen goes on to the next one, as in gRPC's own libraries. Calls return to the first endpoint

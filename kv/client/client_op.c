@@ -384,6 +384,18 @@ void client_op_move_on(struct client_op *op)
     client_op_submit(op);
 }
 
+static bool has_untried_connection(const struct client_op *op)
+{
+    const struct client *c = op->client;
+    for (uint32_t i = 0; i < c->servers_count; i++) {
+        const bool tried = (op->tried & client_bit((int32_t) i)) != 0;
+        if (!tried && client_conn_grpc(c->servers[i].conn) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void client_op_submit(struct client_op *op)
 {
     struct client *c = op->client;
@@ -414,6 +426,9 @@ void client_op_submit(struct client_op *op)
             send_or_wait(op, e);
         }
     } else {
+        if (c->options.retry && op->request.endpoint < 0 && has_untried_connection(op)) {
+            client_timer(c, &op->step, attempt_us(op)); /* The machine may be off. */
+        }
         dial(e);
     }
 }

@@ -2,7 +2,9 @@
  * test_client.c - which call goes where, how often and under which name: the client against servers
  * that fail on command. Property K2 from the client's side.
  */
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "base/mem.h"
@@ -233,6 +235,49 @@ TEST(test_client_returns_to_an_avoided_endpoint_if_no_other_serves)
     stop_server(1);
     assert_int_equal(call(true)->outcome, CLIENT_OK);
     assert_int_equal(results[1].r.endpoint, 0);
+}
+
+/* Adds an endpoint that drops packets like a machine that is off, because its queue of connections
+ * is full. The caller closes both sockets. */
+static void add_endpoint_that_is_off(int sockets[2])
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t size = sizeof address;
+    char name[32];
+    sockets[0] = socket(AF_INET, SOCK_STREAM, 0);
+    sockets[1] = socket(AF_INET, SOCK_STREAM, 0);
+    assert_true(sockets[0] >= 0 && sockets[1] >= 0);
+    assert_int_equal(bind(sockets[0], (struct sockaddr *) &address, size), 0);
+    assert_int_equal(listen(sockets[0], 0), 0);
+    assert_int_equal(getsockname(sockets[0], (struct sockaddr *) &address, &size), 0);
+    assert_int_equal(connect(sockets[1], (struct sockaddr *) &address, size), 0);
+    (void) snprintf(name, sizeof name, "127.0.0.1:%d", ntohs(address.sin_port));
+    assert_int_equal(client_add_endpoint(client, name, NULL), OK);
+}
+
+TEST(test_client_waits_only_one_attempt_for_a_connection_if_it_has_another)
+{
+    for (int write = 0; write <= 1; write++) {
+        int sockets[2];
+        restart(1, true);
+        start_client();
+        assert_int_equal(call(write)->outcome, CLIENT_OK);
+        add_endpoint_that_is_off(sockets);
+        client_avoid(client, 0);
+
+        const uint64_t waiting = begin(write, 2 * (uint64_t) ATTEMPT_MS);
+        turn(UV_RUN_NOWAIT);
+        assert_int_equal(client_call_endpoint(client, waiting), 1);
+        pass(ATTEMPT_MS);
+        while (open_calls > 0) {
+            turn(UV_RUN_NOWAIT);
+        }
+        assert_int_equal(results[1].r.outcome, CLIENT_OK);
+        assert_int_equal(results[1].r.endpoint, 0);
+        assert_int_equal(results[1].r.attempts, 1);
+        assert_int_equal(close(sockets[0]), 0);
+        assert_int_equal(close(sockets[1]), 0);
+    }
 }
 
 TEST(test_client_read_goes_on_when_connection_breaks)
