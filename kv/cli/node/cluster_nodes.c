@@ -285,7 +285,7 @@ const struct cli_command cli_cluster_status = {
     .description =
         "Prints the table of 'synod status', and for each node its process, or the last\n"
         "line of its log if it is not running. The active faults follow. The exit code\n"
-        "is 0 if all nodes respond and the cluster can serve.\n",
+        "is 0 if all nodes respond and 'synod status' would exit with 0.\n",
     .examples = "  synod cluster status\n  synod cluster status -w json | jq .Faults\n",
     CLI_FLAGS(status_flags),
     .run = run_nodes,
