@@ -89,7 +89,11 @@ def test_sizes_offsets_constants_and_functions_are_as_released(old, new):
     released, now = interface(old), interface(new)
     assert {"message", "message.ctx", "ENGINE_RAFT", "consensus_step()"} <= released.keys()
     changed = {name: (was, now.get(name)) for name, was in released.items() if now.get(name) != was}
-    assert not changed, "what the headers in mk/library.mk have released cannot change or grow; add a function instead"
+    new_fields = sorted(name for name in now.keys() - released.keys() if name.split(".")[0] in changed)
+    assert not changed, (
+        "what the headers in mk/library.mk have released cannot change or grow; add a function instead; "
+        f"new fields: {new_fields}"
+    )
 
 
 @pytest.mark.parametrize("engine", ["paxos", "multipaxos", "raft"])
