@@ -786,12 +786,16 @@ static void flush(struct replica *r)
 
 static void trim(struct replica *r)
 {
-    /* A node that gives up its state may count on its whole log for the next one. */
+    const uint64_t needed = snapshot_sender_needs(&r->sender);
+    const bool grows = needed != UINT64_MAX && space_monitor_log_may_grow(&r->space);
     if (!r->disk.status.may_mend) {
-        uint64_t needed = snapshot_sender_needs(&r->sender);
-        trimmer_run(&r->trimmer, needed,
-                    needed != UINT64_MAX && space_monitor_log_may_grow(&r->space));
+        trimmer_run(&r->trimmer, needed, grows);
+        return;
     }
+    /* The node may give up its state at any moment, or only in an hour. It then counts on its log
+     * for all that no verified peer has applied. */
+    const uint64_t verified = disk_monitor_verified_index(&r->disk);
+    trimmer_run(&r->trimmer, grows ? u64_min(needed, verified) : verified, true);
 }
 
 static void evict(struct replica *r)

@@ -52,6 +52,28 @@ static void start_damaged_with_a_trimmed_log(void)
     replica_disk_damaged(node.replica, DAMAGE_STATE);
 }
 
+/* The driver may hold back its healing for an hour, and the log must not fill the disk meanwhile.
+ */
+TEST(test_replica_verify_damaged_node_trims_only_what_a_verified_peer_has_applied)
+{
+    node_start_leading();
+    replica_disk_damaged(node.replica, DAMAGE_STATE);
+    const uint32_t request = exchange((struct told) {0}).request;
+    replica_scrubbed(node.replica, replica_scrub_wanted(node.replica));
+    assert_true(may_mend_after((struct told) {0}));
+    node_choose_noops(20);
+    node_pass(2 * node.options.flush_us);
+    node_settle();
+
+    const struct told too_little[] = {{0}, {.answer = request, .damage = DAMAGE_STATE}};
+    for (size_t i = 0; i < ARRAY_SIZE(too_little); i++) {
+        assert_true(may_mend_after(too_little[i]));
+        assert_int_equal(node.trim.index, 0);
+    }
+    assert_true(may_mend_after((struct told) {.answer = request}));
+    assert_int_not_equal(node.trim.index, 0);
+}
+
 TEST(test_replica_verify_state_goes_only_after_a_clean_answer)
 {
     start_damaged_with_a_trimmed_log();

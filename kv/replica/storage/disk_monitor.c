@@ -110,6 +110,29 @@ static bool has_sound_peer(const struct members *ms)
     return false;
 }
 
+/* Whether this node could get its next state from a peer that is ready. */
+static bool is_source(const struct disk_monitor *d, const struct peer *peer)
+{
+    const bool holds = peer->applied >= u64_max(peer->trimmed, log_trimmed(d->ctx->log).index);
+    return holds && (peer->disk_flaws & DAMAGE_STATE) == 0;
+}
+
+uint64_t disk_monitor_verified_index(const struct disk_monitor *d)
+{
+    const struct members *ms = d->members;
+    uint64_t index = 0;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct peer *peer = &ms->peers[i];
+        if (peer->id == d->ctx->self || !members_ready(ms, peer)) {
+            continue;
+        }
+        if (verifier_answered(d->verifier, peer) && is_source(d, peer)) {
+            index = u64_max(index, peer->applied);
+        }
+    }
+    return index;
+}
+
 /* Whether the peers can replace what is damaged here. A node that gives up its log loses its vote,
  * and only a quorum of others can replace it. Any node needs a source for its next state. */
 static bool replaceable(const struct disk_monitor *d, bool verified)
@@ -123,9 +146,8 @@ static bool replaceable(const struct disk_monitor *d, bool verified)
             (verified && !verifier_answered(d->verifier, peer))) {
             continue;
         }
-        bool holds = peer->applied >= u64_max(peer->trimmed, log_trimmed(d->ctx->log).index);
         sound_logs |= (peer->disk_flaws & DAMAGE_LOG) == 0 ? peer->vote : 0;
-        source = source || (holds && (peer->disk_flaws & DAMAGE_STATE) == 0);
+        source = source || is_source(d, peer);
     }
     return source && (d->damage == DAMAGE_STATE || quorum_reached(&ms->voters, sound_logs));
 }

@@ -39,6 +39,10 @@ void disk_monitor_damaged(struct disk_monitor *d, uint8_t damage);
  * this node leaves the lead to the others as if its disk hung, provided that they can take it. */
 void disk_monitor_load_lost(struct disk_monitor *d);
 
+/* Returns the highest applied index among the peers that have verified their states for this node,
+ * or 0. Only while status.may_mend is the request for that certain to be open. */
+uint64_t disk_monitor_verified_index(const struct disk_monitor *d);
+
 /* Returns the error for calls while status.refusing. Jobs on deleted or damaged files never end
  * either, but the disk is not to blame. */
 int disk_monitor_refusal(const struct disk_monitor *d);
