@@ -250,12 +250,24 @@ static int dispatch(struct replica *r, struct peer *peer, const struct message *
     return OK;
 }
 
+/* Whether the log has no room for the entries of this message, which then counts as lost. */
+static bool drops_entries(const struct replica *r, const struct peer *from, const struct message *m)
+{
+    if (m->entries_count == 0 || m->type >= MSG_REPLICA_FORWARD || m->type == MSG_PAXOS_PROMISE) {
+        return false;
+    }
+    /* A node that applies nothing trims nothing, so its log would raise NOSPACE for all. */
+    if (r->disk.status.refusing && space_monitor_log_may_pause(&r->space)) {
+        return true;
+    }
+    return memory_monitor_drops(&r->memory, from, m);
+}
+
 int replica_receive(struct replica *r, const struct message *m, const struct envelope *envelope)
 {
     struct context *ctx = &r->ctx;
     struct peer *peer = ctx->fatal == OK ? mailbox_accept(&r->mailbox, m, envelope) : NULL;
-    if (peer == NULL || link_meter_receive(&r->meter, peer, m) ||
-        (m->entries_count > 0 && memory_monitor_drops(&r->memory, peer, m))) {
+    if (peer == NULL || link_meter_receive(&r->meter, peer, m) || drops_entries(r, peer, m)) {
         return ctx->fatal;
     }
     int err =

@@ -444,6 +444,47 @@ def test_write_that_waits_for_slow_reads_is_not_stuck():
     rerun_if_slow("the write", attempt)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("engine", ["paxos", "multipaxos", "raft"])
+@pytest.mark.parametrize("reads", ["fail", "hang"])
+def test_node_that_cannot_apply_does_not_fill_its_disk_and_catches_up(reads, engine):
+    disk_mib = 128
+    sections = {
+        "timing": {"disk_stuck_ms": 1000},
+        "limits": {"values_cache_bytes": 0, "log_keep_bytes": "2MiB", "call_bytes_max": "4MiB"},
+        "storage": {"scrub_bytes_per_second": 0},
+    }
+    with Cluster(nodes=3, engine=engine, sections=sections) as c, Disk(c, 1, disk_mib * MIB):
+        errors = FileErrors(c[1])
+        c[1].start(env=errors.environment)
+        c.start(2, 3)
+        c.wait_ready()
+        write(c, {f"k{i}": "x" * 3000 for i in range(3)})
+        c.stop(1)  # After a restart, the values are only in the files.
+        c[1].start(env=errors.environment)
+        c.wait_ready()
+        if reads == "fail":
+            errors.fail("EACCES", "r", "/state*.val")
+        else:
+            errors.hang("r", "/state*.val")
+        assert compare_and_put(c[2], key="k0")["succeeded"]
+        wait_for(lambda: c[1].http("/readyz")[0] != 200, "the node to notice")
+
+        # The store stays small, but the entries would not fit the disk.
+        for _ in range(2 * disk_mib):
+            answer = next(post(c[2], "kv/put", key=b64("hot"), value=b64("h" * (MIB // 2))))
+            assert "header" in answer, answer
+            next(post(c[2], "kv/compaction", revision=answer["header"]["revision"]))
+        assert c[1].running()
+        assert b"NOSPACE" not in c.cli("alarm", "list", node=2).stdout
+
+        errors.end()
+        wait_for(c[1].ready, "the node to catch up", 3 * PATIENCE)
+        c.wait_equal()
+        assert c.get("hot", node=1) == "h" * (MIB // 2)
+        assert not c[1].files("damaged-*")
+
+
 @contextlib.contextmanager
 def etcdctl_watch(c, *watchers):
     """Runs these watchers on one stream at node 1, and gives a function that waits for a text in the output.

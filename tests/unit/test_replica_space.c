@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "kv/replica/core/members.h"
 #include "kv/replica/core/replica_messages.h"
 #include "kv/state/session/session.h"
 #include "lab/support/api_make.h"
@@ -194,16 +195,17 @@ TEST(test_replica_space_disk_keeps_a_reserve_for_each_neighbour)
     assert_int_equal(offer_put("a", 0), ERR_NO_SPACE_QUOTA);
 }
 
-enum peer_kind { ROOMY, SHORT, GONE, LOG_DAMAGED };
+enum peer_kind { ROOMY, SHORT, GONE, LOG_DAMAGED, HANGING };
 
 static void hear_for_a_while(const enum peer_kind peers[2])
 {
+    static const uint8_t flaws[] = {[LOG_DAMAGED] = DAMAGE_LOG, [HANGING] = DISK_DEGRADED};
     for (uint32_t round = 0; round < 20; round++) {
         for (uint32_t i = 0; i < 2; i++) {
             const struct gossip_message said = {
                 .hash_index = UINT32_MAX,
                 .disk_short = peers[i] == SHORT,
-                .disk_flaws = peers[i] == LOG_DAMAGED ? DAMAGE_LOG : 0,
+                .disk_flaws = flaws[peers[i]],
             };
             struct message m = {.from = 2 + i, .type = MSG_REPLICA_GOSSIP};
             gossip_message_pack(said, &m);
@@ -254,6 +256,55 @@ TEST(test_replica_space_crowded_disk_raises_the_alarm_only_if_the_cluster_needs_
         node_pass(100000);
         assert_int_equal(gossip_message_of(node_sent(MSG_REPLICA_GOSSIP)).disk_short,
                          rows[i].crowded || rows[i].alarm);
+    }
+}
+
+static bool engine_gets_an_entry(enum message_type type)
+{
+    const uint32_t before = node.engine.stepped_count;
+    struct entry entry = {.index = 1, .epoch = 1, .value = value_new_noop()};
+    const struct message m = {.from = 2, .type = type, .entries = &entry, .entries_count = 1};
+    assert_ok(node_hear_in((struct envelope) {.from_incarnation = 1}, &m));
+    value_unref(entry.value);
+    return node.engine.stepped_count > before;
+}
+
+/* A node that applies nothing trims nothing, so its log would soon raise the alarm for all. */
+TEST(test_replica_space_node_that_hangs_takes_entries_only_with_room_or_if_it_is_needed)
+{
+    enum { MB = 1000000 };
+    const struct disk_measure roomy = {.free = MB, .log = MB};
+    const struct disk_measure tight = {.free = MB / 4, .log = MB};
+    const struct {
+        struct disk_measure disk;
+        enum peer_kind peers[2];
+        bool hangs;
+        bool takes;
+    } rows[] = {
+        {tight, {ROOMY, ROOMY}, false, true},
+        {roomy, {ROOMY, ROOMY}, true, true},
+        {tight, {ROOMY, ROOMY}, true, false},
+        {tight, {ROOMY, GONE}, true, true},
+        {tight, {ROOMY, SHORT}, true, true},
+        {tight, {ROOMY, HANGING}, true, true},
+        {{.free = MB / 4}, {ROOMY, ROOMY}, true, true}, /* The log is in memory. */
+        {tight, {ROOMY, ROOMY}, true, false},
+        {tight, {ROOMY, ROOMY}, false, true},
+    };
+    node.options.space = (struct space_options) {.log_bytes = LOG_BYTES};
+    start();
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        struct disk_measure disk = rows[i].disk;
+        disk.flushed = replica_flushed_bytes(node.replica);
+        replica_disk_measured(node.replica, &disk);
+        const uint64_t stalled_us = rows[i].hangs ? 100 * node.options.consensus.disk_stuck_us : 0;
+        replica_reads_measured(node.replica, (struct read_progress) {.stalled_us = stalled_us});
+        hear_for_a_while(rows[i].peers);
+        assert_int_equal(node_status().disk.refusing, rows[i].hangs);
+        if (engine_gets_an_entry(MSG_PAXOS_ACCEPT) != rows[i].takes) {
+            fail_msg("row %zu has the wrong result", i);
+        }
+        assert_true(engine_gets_an_entry(MSG_PAXOS_PROMISE));
     }
 }
 

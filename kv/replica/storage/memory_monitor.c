@@ -95,9 +95,6 @@ bool memory_monitor_drops(const struct memory_monitor *m, const struct peer *fro
                           const struct message *message)
 {
     const struct context *ctx = m->ctx;
-    if (message->type >= MSG_REPLICA_FORWARD || message->type == MSG_PAXOS_PROMISE) {
-        return false;
-    }
     /* A single leader with equal memory never has this much in flight. */
     if (ctx->unstored.bytes > ctx->pools.unstored + ctx->options.memory.request_bytes) {
         context_mark(ctx, MARK_MEMORY_ENTRIES_DROPPED);

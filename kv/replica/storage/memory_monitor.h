@@ -38,7 +38,7 @@ bool memory_monitor_full(const struct memory_monitor *m, bool alarm);
 
 /* Whether every member has the memory for the deletes of this write, which is queued next. */
 bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_args *args);
-/* Whether the log lacks the memory for the entries of this message, which then counts as lost. */
+/* Whether the log lacks the memory for the entries that this message brings for it. */
 bool memory_monitor_drops(const struct memory_monitor *m, const struct peer *from,
                           const struct message *message);
 /* Whether the changes that wait for the disk leave too little memory for the next entry. */

@@ -295,6 +295,14 @@ static bool cluster_needs_disk(const struct members *ms, bool alarm)
     return !quorum_reached(&ms->voters, votes);
 }
 
+bool space_monitor_log_may_pause(const struct space_monitor *s)
+{
+    if (!disk_watched(s) || s->disk.log == 0 || space_monitor_log_may_grow(s)) {
+        return false;
+    }
+    return !cluster_needs_disk(s->members, true);
+}
+
 /* Returns the causes that this member's alarm should have. A cause goes only when there is clearly
  * space again, and stays as it is while the node cannot know. The cluster does not need an
  * observer, so no observer may stop it. */
