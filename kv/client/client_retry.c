@@ -257,6 +257,7 @@ static void connect_failed(struct client_op *op, enum client_failure failure, co
     const struct client *c = op->client;
     uint32_t all = UINT32_MAX >> (32 - c->servers_count);
     uint32_t wanted = op->request.endpoint >= 0 ? client_bit(op->request.endpoint) : all;
+    timer_clear(&op->client->wheel, &op->step);
     /* Silence may be a lost packet, so only the caller's deadline ends the attempts. */
     if (failure != CLIENT_FAILURE_TIMEOUT || op->own) {
         op->unreachable |= client_bit(op->endpoint);
