@@ -214,7 +214,8 @@ static void modules_connect(struct replica *r)
                                        USES(memory)};
     r->reclaimer = (struct reclaimer) {USES(ctx), USES(members), USES(verifier), USES(space)};
     r->receiver = (struct snapshot_receiver) {USES(ctx),    USES(members), USES(mailbox),
-                                              USES(output), USES(space),   USES(reclaimer)};
+                                              USES(output), USES(disk),    USES(space),
+                                              USES(reclaimer)};
     r->sizer =
         (struct pool_sizer) {USES(ctx), USES(members), USES(watches), USES(memory), USES(receiver)};
 

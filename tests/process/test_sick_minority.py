@@ -459,7 +459,7 @@ def test_node_that_cannot_apply_does_not_fill_its_disk_and_catches_up(reads, eng
         c[1].start(env=errors.environment)
         c.start(2, 3)
         c.wait_ready()
-        write(c, {f"k{i}": "x" * 3000 for i in range(3)})
+        write(c, {"k0": "x" * 3000, "small": "v"})
         c.stop(1)  # After a restart, the values are only in the files.
         c[1].start(env=errors.environment)
         c.wait_ready()
@@ -477,6 +477,9 @@ def test_node_that_cannot_apply_does_not_fill_its_disk_and_catches_up(reads, eng
             next(post(c[2], "kv/compaction", revision=answer["header"]["revision"]))
         assert c[1].running()
         assert b"NOSPACE" not in c.cli("alarm", "list", node=2).stdout
+        assert not c[1].files("state2")  # It could not install a snapshot.
+        if reads == "fail":
+            assert c.cli("get", "small", "--consistency=s", node=1).stdout == b"small\nv\n"
 
         errors.end()
         wait_for(c[1].ready, "the node to catch up", 3 * PATIENCE)

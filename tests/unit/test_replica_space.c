@@ -273,8 +273,8 @@ static bool engine_gets_an_entry(enum message_type type)
 TEST(test_replica_space_node_that_hangs_takes_entries_only_with_room_or_if_it_is_needed)
 {
     enum { MB = 1000000 };
-    const struct disk_measure roomy = {.free = MB, .log = MB};
-    const struct disk_measure tight = {.free = MB / 4, .log = MB};
+    const struct disk_measure roomy = {.free = MB / 4, .log = MB};
+    const struct disk_measure tight = {.free = MB / 10, .log = MB};
     const struct {
         struct disk_measure disk;
         enum peer_kind peers[2];
@@ -287,7 +287,7 @@ TEST(test_replica_space_node_that_hangs_takes_entries_only_with_room_or_if_it_is
         {tight, {ROOMY, GONE}, true, true},
         {tight, {ROOMY, SHORT}, true, true},
         {tight, {ROOMY, HANGING}, true, true},
-        {{.free = MB / 4}, {ROOMY, ROOMY}, true, true}, /* The log is in memory. */
+        {{.free = MB / 10, .state = MB}, {ROOMY, ROOMY}, true, true}, /* The log is in memory. */
         {tight, {ROOMY, ROOMY}, true, false},
         {tight, {ROOMY, ROOMY}, false, true},
     };

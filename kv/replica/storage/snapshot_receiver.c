@@ -217,7 +217,8 @@ void snapshot_receiver_tick(struct snapshot_receiver *rx)
         sender == 0 || (!ctx->stateless && pull(rx) && in->stalls < pull_rounds) || moves;
     if (in->stage == INSTALL_IDLE && needless) {
         reclaimer_unneeded(rx->reclaimer);
-    } else if (in->stage == INSTALL_IDLE) {
+    } else if (in->stage == INSTALL_IDLE && !rx->disk->status.refusing) {
+        /* A stuck job would hold up the switch, and the waiting switch would hold up all reads. */
         begin(rx, sender);
     }
     throttle_consider(rx);

@@ -29,6 +29,7 @@
 #ifndef SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_RECEIVER_H
 #define SYNOD_KV_REPLICA_STORAGE_SNAPSHOT_RECEIVER_H
 
+#include "kv/replica/storage/disk_monitor.h"
 #include "kv/replica/storage/reclaimer.h"
 
 enum install_stage {
@@ -79,6 +80,7 @@ struct snapshot_receiver {
     struct members *members;
     struct mailbox *mailbox;
     struct output *output;
+    const struct disk_monitor *disk;
     struct space_monitor *space;
     struct reclaimer *reclaimer;
 

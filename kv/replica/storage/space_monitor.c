@@ -7,6 +7,7 @@
 enum {
     QUOTA_CLEAR_PERCENT = 90,
     LOG_GROWTH_PERCENT = 70, /* of the disk, up to which the log grows for a snapshot's receiver */
+    LOG_PAUSE_PERCENT = 90,  /* A node that cannot trim takes entries up to this share. */
     FIT_PERCENT = 75,        /* What takes at most this share of a disk clearly fits there. */
     SILENT_ALARM_TIMEOUT = 40, /* peer timeouts until the alarm of a silent member is dropped */
     DEFRAGMENT_AGAIN_US = 30000000,
@@ -176,18 +177,24 @@ bool space_monitor_tight(const struct space_monitor *s, uint64_t bytes)
     return disk_free(s) < reserve + reserve / 4 + bytes;
 }
 
+/* Whether the node's files and reserve need less than this share of the disk that holds the log. */
+static bool log_disk_below(const struct space_monitor *s, uint64_t percent)
+{
+    if (s->disk.log_apart) {
+        return log_disk(s).disk_percent < percent;
+    }
+    uint64_t used = with_neighbours(s, s->disk.log + s->disk.state);
+    uint64_t needed = used + with_neighbours(s, log_unmeasured(s)) + disk_reserve(s);
+    return needed * 100 < (used + disk_free(s)) * percent;
+}
+
 /* The log stops growing well before the warning, so that trimming it again prevents the alarm. */
 bool space_monitor_log_may_grow(const struct space_monitor *s)
 {
     if (!s->measured || s->disk.log == 0) {
         return false; /* nobody knows what is free, or the log is in memory */
     }
-    if (s->disk.log_apart) {
-        return log_disk(s).disk_percent < LOG_GROWTH_PERCENT;
-    }
-    uint64_t used = with_neighbours(s, s->disk.log + s->disk.state);
-    uint64_t needed = used + with_neighbours(s, log_unmeasured(s)) + disk_reserve(s);
-    return needed * 100 < (used + disk_free(s)) * LOG_GROWTH_PERCENT;
+    return log_disk_below(s, LOG_GROWTH_PERCENT);
 }
 
 bool space_monitor_declines_vote(const struct space_monitor *s)
@@ -295,9 +302,10 @@ static bool cluster_needs_disk(const struct members *ms, bool alarm)
     return !quorum_reached(&ms->voters, votes);
 }
 
+/* The pause comes late, because a Raft node that has fallen behind is of no use to a quorum. */
 bool space_monitor_log_may_pause(const struct space_monitor *s)
 {
-    if (!disk_watched(s) || s->disk.log == 0 || space_monitor_log_may_grow(s)) {
+    if (!disk_watched(s) || s->disk.log == 0 || log_disk_below(s, LOG_PAUSE_PERCENT)) {
         return false;
     }
     return !cluster_needs_disk(s->members, true);
