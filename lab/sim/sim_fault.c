@@ -51,6 +51,7 @@ static bool restore(const struct sim *sim, struct node *n)
     if (n->saved == NULL || n->claim.made || was_alone(sim, n)) {
         return false;
     }
+    sim_space_losing(sim, n);
     sim_disk_restore(n->disk, n->saved);
     n->key = n->saved_key;
     n->restored = true;
@@ -74,6 +75,7 @@ static bool wipe(struct sim *sim, struct node *n)
     if (sim_greet_last(sim, n)) {
         return false;
     }
+    sim_space_losing(sim, n);
     sim_wipe(sim, n);
     return true;
 }
@@ -181,6 +183,7 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
         return sim_disk_flip(n->disk, step->what);
     case STEP_DISK_LOSE:
         n->harmed[step->what] = true;
+        sim_space_losing(sim, n);
         return sim_disk_lose(n->disk, step->what);
     case STEP_DISK_WIPE:
         return wipe(sim, n);

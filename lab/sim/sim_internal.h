@@ -116,6 +116,8 @@ struct sim_space {
     uint64_t evidence;
     uint64_t evidence_index; /* of the newest state among the evidence */
     uint64_t measure_us;     /* when the node measures its disk next */
+    uint64_t lost_us;        /* when a fault last took data from the disk */
+    uint64_t lost_index;     /* of the durable state before that fault */
 };
 
 /* Latent damage in a node's state. */
@@ -372,6 +374,8 @@ bool sim_member_forge(struct sim *sim, const struct node *n, const struct greeti
 void sim_space_options(const struct sim *sim, struct replica_options *o);
 void sim_space_turn(struct sim *sim, struct node *n); /* before each turn's output is taken */
 void sim_space_set_aside(struct node *n);             /* its state becomes evidence */
+/* Call it before a fault takes data from the node's disk. */
+void sim_space_losing(const struct sim *sim, struct node *n);
 void sim_space_job_done(struct sim *sim, struct node *n, const struct snapshot_job *job);
 void sim_space_refused(struct sim *sim, const struct node *n); /* a put, for NOSPACE (D12) */
 /* Whether the node, which has ended with this error, decides to replace itself (D12). */

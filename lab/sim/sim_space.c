@@ -101,6 +101,24 @@ void sim_space_set_aside(struct node *n)
     n->space.state = 0;
 }
 
+void sim_space_losing(const struct sim *sim, struct node *n)
+{
+    n->space.lost_us = sim->now_us;
+    n->space.lost_index = observer_disk(sim->observer, n->id).flushed;
+}
+
+/* No node can learn of a loss at once, so a lost state counts for one more peer timeout. */
+static bool holds_state(const struct sim *sim, const struct node *dropper, const struct node *n,
+                        uint64_t index)
+{
+    const struct replica_options *o = replica_current_options(dropper->replica);
+    const bool just_lost = sim->now_us < n->space.lost_us + o->gossip_us + o->consensus.election_us;
+    if (just_lost && n->space.lost_index >= index) {
+        return true;
+    }
+    return observer_disk(sim->observer, n->id).flushed >= index;
+}
+
 /* D11: the disks count, not what their nodes have said. The voters are those that the node knows
  * of, because news of a change may still be on its way. C7 protects the state during that time. */
 static void judge_drop(struct sim *sim, const struct node *n, uint64_t index)
@@ -114,7 +132,7 @@ static void judge_drop(struct sim *sim, const struct node *n, uint64_t index)
             voters++;
             verified += i != n->number && sim->nodes[i].rot.verified;
             holders += i != n->number && sim->nodes[i].id == members[i].id &&
-                       observer_disk(sim->observer, members[i].id).flushed >= index;
+                       holds_state(sim, n, &sim->nodes[i], index);
         }
     }
     if (holders <= voters / 2) {
