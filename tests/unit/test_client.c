@@ -377,6 +377,25 @@ TEST(test_client_login_goes_on_when_server_fails_or_hangs)
     }
 }
 
+TEST(test_client_wait_for_a_login_ends_with_its_connection)
+{
+    int sockets[2];
+    start_servers(1, true);
+    START_GUARDED(drop);
+    add_endpoint_that_is_off(sockets);
+    const uint64_t waiting = begin(false, TIMEOUT_MS);
+    while (client_call_endpoint(client, waiting) != 1) {
+        turn(UV_RUN_ONCE);
+    }
+    pass(ATTEMPT_MS);
+    for (int i = 0; i < 5; i++) {
+        turn(UV_RUN_NOWAIT);
+        assert_int_equal(client_call_endpoint(client, waiting), 1);
+    }
+    assert_int_equal(close(sockets[0]), 0);
+    assert_int_equal(close(sockets[1]), 0);
+}
+
 TEST(test_client_write_with_old_token_keeps_its_name_only_if_it_may_be_applied)
 {
     start_servers(1, true);
@@ -475,6 +494,28 @@ TEST(test_client_write_leaves_a_server_that_hangs_altogether)
     assert_int_equal(results[0].r.outcome, CLIENT_OK);
     assert_int_equal(results[0].r.endpoint, 1);
     assert_int_equal(fake_etcd_call(servers[1], 0).sequence, 1);
+}
+
+/* The kernel of a frozen node still accepts a connection. */
+TEST(test_client_repeated_write_leaves_a_server_that_hangs_on_a_new_connection)
+{
+    start_servers(3, true);
+    fake_etcd_then(servers[0], timed_out);
+    fake_etcd_hang_status(servers[1]);
+    start_client();
+    (void) begin(true, 3 * (uint64_t) ATTEMPT_MS);
+    while (fake_etcd_accepted(servers[1]) == 0) {
+        turn(UV_RUN_ONCE);
+    }
+    turn(UV_RUN_NOWAIT);
+    pass(ATTEMPT_MS);
+    while (open_calls > 0) {
+        turn(UV_RUN_NOWAIT);
+    }
+    assert_int_equal(results[0].r.outcome, CLIENT_OK);
+    assert_int_equal(results[0].r.endpoint, 2);
+    assert_int_equal(fake_etcd_calls(servers[1]), 0);
+    assert_int_equal(fake_etcd_call(servers[2], 0).sequence, 1);
 }
 
 TEST(test_client_write_refused_by_synod_before_handed_on_is_not_unknown)
