@@ -33,6 +33,7 @@ static struct result results[RESULTS_MAX];
 static uint32_t results_count;
 static uint32_t open_calls;
 static const char *user;
+static uint64_t step_ms;
 
 static uint64_t now_us(void)
 {
@@ -55,6 +56,7 @@ static int setup(void **state)
     (void) state;
     client = NULL;
     user = NULL;
+    step_ms = 0;
     servers_count = results_count = open_calls = 0;
     memset(results, 0, sizeof results);
     return uv_loop_init(&loop);
@@ -88,6 +90,7 @@ static void start_client_with(bool retry)
     options.user = options.password = user;
     options.connect_ms = UINT32_MAX; /* the sockets' time is real */
     options.attempt_ms = ATTEMPT_MS;
+    options.step_ms = step_ms;
     options.backoff_min_ms = options.backoff_max_ms = 0;
     options.now_us = now_us;
     assert_int_equal(client_new(&loop, &options, &client, NULL), OK);
@@ -237,22 +240,32 @@ TEST(test_client_returns_to_an_avoided_endpoint_if_no_other_serves)
     assert_int_equal(results[1].r.endpoint, 0);
 }
 
+/* Adds an endpoint whose kernel accepts one connection, and that never says anything. The caller
+ * closes the returned socket. */
+static int add_frozen_endpoint(struct sockaddr_in *address)
+{
+    socklen_t size = sizeof *address;
+    char name[32];
+    const int listener = socket(AF_INET, SOCK_STREAM, 0);
+    assert_true(listener >= 0);
+    *address = (struct sockaddr_in) {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    assert_int_equal(bind(listener, (struct sockaddr *) address, size), 0);
+    assert_int_equal(listen(listener, 0), 0);
+    assert_int_equal(getsockname(listener, (struct sockaddr *) address, &size), 0);
+    (void) snprintf(name, sizeof name, "127.0.0.1:%d", ntohs(address->sin_port));
+    assert_int_equal(client_add_endpoint(client, name, NULL), OK);
+    return listener;
+}
+
 /* Adds an endpoint that drops packets like a machine that is off, because its queue of connections
  * is full. The caller closes both sockets. */
 static void add_endpoint_that_is_off(int sockets[2])
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    socklen_t size = sizeof address;
-    char name[32];
-    sockets[0] = socket(AF_INET, SOCK_STREAM, 0);
+    struct sockaddr_in address;
+    sockets[0] = add_frozen_endpoint(&address);
     sockets[1] = socket(AF_INET, SOCK_STREAM, 0);
-    assert_true(sockets[0] >= 0 && sockets[1] >= 0);
-    assert_int_equal(bind(sockets[0], (struct sockaddr *) &address, size), 0);
-    assert_int_equal(listen(sockets[0], 0), 0);
-    assert_int_equal(getsockname(sockets[0], (struct sockaddr *) &address, &size), 0);
-    assert_int_equal(connect(sockets[1], (struct sockaddr *) &address, size), 0);
-    (void) snprintf(name, sizeof name, "127.0.0.1:%d", ntohs(address.sin_port));
-    assert_int_equal(client_add_endpoint(client, name, NULL), OK);
+    assert_true(sockets[1] >= 0);
+    assert_int_equal(connect(sockets[1], (struct sockaddr *) &address, sizeof address), 0);
 }
 
 TEST(test_client_waits_only_one_attempt_for_a_connection_if_it_has_another)
@@ -496,15 +509,15 @@ TEST(test_client_write_leaves_a_server_that_hangs_altogether)
     assert_int_equal(fake_etcd_call(servers[1], 0).sequence, 1);
 }
 
-/* The kernel of a frozen node still accepts a connection. */
-TEST(test_client_repeated_write_leaves_a_server_that_hangs_on_a_new_connection)
+TEST(test_client_repeated_write_leaves_a_frozen_server_that_accepts_its_connection)
 {
-    start_servers(3, true);
+    struct sockaddr_in address;
+    start_servers(1, true);
     fake_etcd_then(servers[0], timed_out);
-    fake_etcd_hang_status(servers[1]);
     start_client();
-    (void) begin(true, 3 * (uint64_t) ATTEMPT_MS);
-    while (fake_etcd_accepted(servers[1]) == 0) {
+    const int listener = add_frozen_endpoint(&address);
+    const uint64_t waiting = begin(true, 3 * (uint64_t) ATTEMPT_MS);
+    while (client_call_endpoint(client, waiting) != 1) {
         turn(UV_RUN_ONCE);
     }
     turn(UV_RUN_NOWAIT);
@@ -513,9 +526,35 @@ TEST(test_client_repeated_write_leaves_a_server_that_hangs_on_a_new_connection)
         turn(UV_RUN_NOWAIT);
     }
     assert_int_equal(results[0].r.outcome, CLIENT_OK);
+    assert_int_equal(fake_etcd_call(servers[0], 1).sequence, 1);
+    assert_int_equal(close(listener), 0);
+}
+
+/* Over a slow link, the handshakes take longer than one attempt, and would at the next server too. */
+TEST(test_client_repeated_write_waits_for_a_slow_server_until_it_falls_silent)
+{
+    start_servers(3, true);
+    fake_etcd_then(servers[0], timed_out);
+    fake_etcd_hang_status(servers[1]);
+    step_ms = TIMEOUT_MS;
+    start_client();
+    const uint64_t waiting = begin(true, TIMEOUT_MS);
+    while (fake_etcd_accepted(servers[1]) == 0) {
+        turn(UV_RUN_ONCE);
+    }
+    pass(ATTEMPT_MS / 2);
+    turn(UV_RUN_ONCE); /* The server's settings arrive. */
+    pass(ATTEMPT_MS / 2);
+    turn(UV_RUN_NOWAIT);
+    assert_int_equal(client_call_endpoint(client, waiting), 1);
+
+    pass(ATTEMPT_MS);
+    while (open_calls > 0) {
+        turn(UV_RUN_NOWAIT);
+    }
+    assert_int_equal(results[0].r.outcome, CLIENT_OK);
     assert_int_equal(results[0].r.endpoint, 2);
     assert_int_equal(fake_etcd_calls(servers[1]), 0);
-    assert_int_equal(fake_etcd_call(servers[2], 0).sequence, 1);
 }
 
 TEST(test_client_write_refused_by_synod_before_handed_on_is_not_unknown)
