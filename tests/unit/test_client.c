@@ -520,7 +520,9 @@ TEST(test_client_repeated_write_leaves_a_frozen_server_that_accepts_its_connecti
     while (client_call_endpoint(client, waiting) != 1) {
         turn(UV_RUN_ONCE);
     }
-    turn(UV_RUN_NOWAIT);
+    for (int i = 0; i < 5; i++) {
+        turn(UV_RUN_NOWAIT); /* The connection comes up. */
+    }
     pass(ATTEMPT_MS);
     while (open_calls > 0) {
         turn(UV_RUN_NOWAIT);
@@ -530,7 +532,7 @@ TEST(test_client_repeated_write_leaves_a_frozen_server_that_accepts_its_connecti
     assert_int_equal(close(listener), 0);
 }
 
-/* Over a slow link, the handshakes take longer than one attempt, and would at the next server too. */
+/* Over a slow link, the handshakes take longer than one attempt at every server. */
 TEST(test_client_repeated_write_waits_for_a_slow_server_until_it_falls_silent)
 {
     start_servers(3, true);
