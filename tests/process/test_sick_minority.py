@@ -11,6 +11,7 @@ import json
 import random
 import re
 import resource
+import shutil
 import subprocess
 import tempfile
 import time
@@ -478,6 +479,7 @@ def test_node_that_cannot_apply_does_not_fill_its_disk_and_catches_up(reads, eng
         assert c[1].running()
         assert b"NOSPACE" not in c.cli("alarm", "list", node=2).stdout
         assert not c[1].files("state2")  # It could not install a snapshot.
+        assert shutil.disk_usage(c[1].data_dir).free > disk_mib * MIB // 2  # It has room to apply its log.
         if reads == "fail":
             assert c.cli("get", "small", "--consistency=s", node=1).stdout == b"small\nv\n"
 

@@ -273,7 +273,7 @@ static bool engine_gets_an_entry(enum message_type type)
 TEST(test_replica_space_node_that_hangs_takes_entries_only_with_room_or_if_it_is_needed)
 {
     enum { MB = 1000000 };
-    const struct disk_measure roomy = {.free = MB / 4, .log = MB};
+    const struct disk_measure roomy = {.free = MB / 2, .state = MB, .log = MB / 10};
     const struct disk_measure tight = {.free = MB / 10, .log = MB};
     const struct {
         struct disk_measure disk;
@@ -284,6 +284,10 @@ TEST(test_replica_space_node_that_hangs_takes_entries_only_with_room_or_if_it_is
         {tight, {ROOMY, ROOMY}, false, true},
         {roomy, {ROOMY, ROOMY}, true, true},
         {tight, {ROOMY, ROOMY}, true, false},
+        /* A log beyond its usual size can take as much space again when it is applied. */
+        {{.free = 115000, .state = 450000, .log = LOG_BYTES}, {ROOMY, ROOMY}, true, true},
+        {{.free = MB + MB / 2, .log = MB}, {ROOMY, ROOMY}, true, true},
+        {{.free = MB, .log = MB}, {ROOMY, ROOMY}, true, false},
         {tight, {ROOMY, GONE}, true, true},
         {tight, {ROOMY, SHORT}, true, true},
         {tight, {ROOMY, HANGING}, true, true},
