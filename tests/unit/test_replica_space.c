@@ -259,7 +259,7 @@ TEST(test_replica_space_crowded_disk_raises_the_alarm_only_if_the_cluster_needs_
     }
 }
 
-static bool engine_gets_an_entry(enum message_type type)
+static bool engine_gets_an_entry(uint8_t type)
 {
     const uint32_t before = node.engine.stepped_count;
     struct entry entry = {.index = 1, .epoch = 1, .value = value_new_noop()};
