@@ -427,6 +427,25 @@ def test_large_list_on_slow_disks_is_no_hang(nodes, order):
     rerun_if_slow("the list", attempt)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("command", ["hash", "snapshot save FILE"])
+def test_hash_or_backup_that_waits_for_the_disk_leaves_the_node_ready(command, tmp_path):
+    def attempt(_scale):
+        with unless_stalled(0.1, disk=True), cold_cluster(1, 300, 3) as (c, errors), ThreadPoolExecutor(1) as pool:
+            errors[0].hang("r", "/state*.val")
+            words = command.replace("FILE", str(tmp_path / "backup")).split()
+            result = pool.submit(c.cli, *words, flags=["--timeout", "60s"])
+            wait_for(errors[0].met, "the read")
+            time.sleep(6)  # That is twenty times disk_stuck_ms.
+            ready = c[1].http("/readyz")
+            errors[0].end()
+            assert ready[0] == 200, ready
+            assert result.result().returncode == 0
+            assert "hangs" not in c[1].log()
+
+    rerun_if_slow(command, attempt)
+
+
 def compare_and_put(node, **keys):
     """Every node needs the values of these keys to apply this write."""
     compare = {"target": "VALUE", "value": b64("x" * 3000)} | {name: b64(key) for name, key in keys.items()}
