@@ -194,6 +194,30 @@ def test_disk_that_others_fill_stops_puts_only_without_a_quorum_that_has_space()
         c.wait_equal()
 
 
+@pytest.mark.parametrize("took", ["store", "others"])
+def test_verdict_on_a_short_disk_outlasts_a_restart_of_all(took):
+    with Cluster(sections=SMALL | {"timing": FAST}) as c, Disk(c, 3, "400m") as disk:
+        disk.fill(120 * MIB)  # These are the system's files.
+        c.start()
+        if took == "store":
+            flood(c, 100000)
+        else:
+            disk.fill(20 * MIB)
+            c[3].says("is filling up with other files")
+            c.stop(2)
+        wait_for(lambda: alarms(c) == {3: "disk"}, "the alarm")
+        c.stop()
+        c.start()
+        if took == "store":
+            wait_for(lambda: c[3].log().count("is filling up") >= 2, "the verdict after the restart")
+            assert "other files" not in c[3].log()
+            assert alarms(c) == {3: "disk"} and not takes_puts(c)
+            make_room(c)
+        else:
+            wait_for(lambda: not alarms(c) and takes_puts(c), "puts")
+            assert c[3].metric("synod_disk_crowded") == 1
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("other_mib", [0, 20])
 @pytest.mark.parametrize("value_size", [1000, 30000, 1000000])

@@ -108,9 +108,9 @@ static void measure(uint64_t free, uint64_t log, uint64_t state)
     choose_all();
 }
 
-static void raise_for(uint32_t member)
+static void choose_causes(uint32_t member, uint8_t bits)
 {
-    struct blob *payload = alarm_causes_new(member, ALARM_BY_DISK);
+    struct blob *payload = alarm_causes_new(member, bits);
     struct value_builder builder;
     value_builder_init(&builder, 100, 1);
     assert_ok(value_builder_add(&builder, &(struct command){.tag = TAG_ALARM_CAUSES,
@@ -121,6 +121,11 @@ static void raise_for(uint32_t member)
     value_builder_release(&builder);
     blob_unref(payload);
     choose_all();
+}
+
+static void raise_for(uint32_t member)
+{
+    choose_causes(member, ALARM_BY_DISK);
 }
 
 TEST(test_replica_space_quota_counts_what_is_under_way_and_clears_below_90_percent)
@@ -257,6 +262,102 @@ TEST(test_replica_space_crowded_disk_raises_the_alarm_only_if_the_cluster_needs_
         assert_int_equal(gossip_message_of(node_sent(MSG_REPLICA_GOSSIP)).disk_short,
                          rows[i].crowded || rows[i].alarm);
     }
+}
+
+/* The node's files and the free space, in percent of a disk of 100 MB. */
+struct disk_use {
+    uint64_t own;
+    double free;
+};
+
+/* Reports that use of the data's disk or of the log's own, and returns the node's verdict. The
+ * reserve is about 4.2 % on either. */
+static const char *verdict_on(struct disk_use use, bool log_apart)
+{
+    enum { MB = 1000000 };
+    const uint64_t free = (uint64_t) (use.free * MB);
+    struct disk_measure disk = {.capacity = 100 * MB, .state = use.own * MB, .free = free};
+    if (log_apart) {
+        disk = (struct disk_measure) {.capacity = 1000 * MB,
+                                      .free = 1000 * MB,
+                                      .log_apart = true,
+                                      .log_capacity = 100 * MB,
+                                      .log = use.own * MB,
+                                      .log_free = free};
+    }
+    disk.flushed = replica_flushed_bytes(node.replica);
+    replica_disk_measured(node.replica, &disk);
+    hear_for_a_while((enum peer_kind[]) {ROOMY, ROOMY});
+    if (node_status().space.crowded) {
+        assert_int_equal(causes(), 0);
+        return "crowded";
+    }
+    return causes() == ALARM_BY_DISK ? "outgrown" : "roomy";
+}
+
+static void start_on_a_large_disk(bool log_apart)
+{
+    node_make(&scripted_leader_ops, 3);
+    node.options.space = (struct space_options) {.log_bytes = log_apart ? 200000000 : 4200000};
+    start();
+}
+
+TEST(test_replica_space_disk_is_crowded_only_if_others_took_what_the_node_once_had)
+{
+    for (uint32_t apart = 0; apart < 2; apart++) {
+        start_on_a_large_disk(apart);
+        assert_string_equal(verdict_on((struct disk_use) {0, 30}, apart), "roomy");
+        assert_string_equal(verdict_on((struct disk_use) {27, 3}, apart), "outgrown");
+        assert_string_equal(verdict_on((struct disk_use) {29, 1}, apart), "outgrown");
+        assert_string_equal(verdict_on((struct disk_use) {5, 25}, apart), "roomy");
+        assert_string_equal(verdict_on((struct disk_use) {5, 3}, apart), "crowded");
+        assert_string_equal(verdict_on((struct disk_use) {25, 3}, apart), "outgrown");
+    }
+}
+
+TEST(test_replica_space_short_start_is_outgrown_only_with_an_alarm_and_half_the_reserve)
+{
+    const struct {
+        bool alarm;
+        double free;
+        const char *verdict;
+    } rows[] = {{true, 2.3, "outgrown"}, {true, 2, "crowded"}, {false, 4, "crowded"}};
+    for (uint32_t apart = 0; apart < 2; apart++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+            start_on_a_large_disk(apart);
+            if (rows[i].alarm) {
+                raise_for(NODE_SELF);
+                pass_ms(100);
+            }
+            restart();
+            assert_string_equal(verdict_on((struct disk_use) {27, rows[i].free}, apart),
+                                rows[i].verdict);
+        }
+    }
+}
+
+TEST(test_replica_space_node_that_began_crowded_learns_its_space_only_with_its_reserve)
+{
+    for (uint32_t apart = 0; apart < 2; apart++) {
+        start_on_a_large_disk(apart);
+        assert_string_equal(verdict_on((struct disk_use) {5, 4}, apart), "crowded");
+        hear_for_a_while((enum peer_kind[]) {ROOMY, GONE});
+        assert_int_equal(causes(), ALARM_BY_DISK);
+        assert_string_equal(verdict_on((struct disk_use) {5, 4}, apart), "crowded");
+        assert_string_equal(verdict_on((struct disk_use) {5, 25}, apart), "roomy");
+        assert_string_equal(verdict_on((struct disk_use) {27, 3}, apart), "outgrown");
+    }
+}
+
+TEST(test_replica_space_alarm_counts_even_if_it_is_dropped_before_the_first_measurement)
+{
+    start_on_a_large_disk(false);
+    raise_for(NODE_SELF);
+    pass_ms(100);
+    restart();
+    choose_causes(NODE_SELF, 0);
+    assert_int_equal(causes(), 0);
+    assert_string_equal(verdict_on((struct disk_use) {27, 4}, false), "outgrown");
 }
 
 static bool engine_gets_an_entry(uint8_t type)
