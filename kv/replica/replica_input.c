@@ -11,8 +11,7 @@
 static int admit_as(struct replica *r, uint64_t id, size_t bytes, enum call_room room,
                     bool may_wait, bool serializable)
 {
-    /* On a damaged node without a quorum, such a read is the last way to save the keys. */
-    const bool rescues = serializable && disk_monitor_refusal(&r->disk) == ERR_UNREADABLE;
+    const bool rescues = serializable && disk_monitor_needs_rescue(&r->disk);
     int disk = r->disk.status.refusing && !rescues ? disk_monitor_refusal(&r->disk) : OK;
     const struct call_admission admission = {
         .id = id,

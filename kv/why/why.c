@@ -375,6 +375,7 @@ void why_disconnected(struct findings *list, const char *who, const Api__Configu
 struct rumour {
     bool heard;          /* by one of them, now */
     bool connected;      /* to one of them, now */
+    bool ready;          /* One of them takes it for ready. */
     bool beyond_log;     /* of one of them */
     uint64_t heard_us;   /* when one of them heard it last; 0: none has since it started */
     uint64_t started_us; /* of the one that has run longest; 0: unknown */
@@ -391,6 +392,7 @@ static struct rumour rumour_of(const struct why_views *views, uint32_t id)
         }
         r.heard = r.heard || why_in_touch(v, m);
         r.connected = r.connected || !m->disconnected;
+        r.ready = r.ready || m->ready;
         r.beyond_log = r.beyond_log || m->beyond_log;
         r.heard_us = u64_max(r.heard_us, m->heard_us);
         r.started_us = u64_min(r.started_us - 1, v->known->started_us - 1) + 1; /* 0 loses */
@@ -463,12 +465,39 @@ static const char *since(const struct inquiry *in, uint64_t wall_us)
                          t.tm_mon + 1, t.tm_mday, t.tm_hour, t.tm_min);
 }
 
+/* Whether this voter is heard, but its disk keeps it from applying writes. Such a node may stop
+ * taking entries at any time. Disks that are all equally slow leave their nodes ready. */
+static bool is_stuck_voter(const struct inquiry *in, const Api__ConfigurationMember *m)
+{
+    static const enum condition causes[] = {CONDITION_DISK_HANGS, CONDITION_CANNOT_READ,
+                                            CONDITION_BLOCKED, CONDITION_LOG_DAMAGED,
+                                            CONDITION_LACKS_SPACE};
+    const struct why_view *view = why_view_of(in->views, m->id);
+    const struct rumour rumour = rumour_of(in->views, m->id);
+    if (view == NULL || !votes(m) || !why_hears(m) || !rumour.heard || rumour.ready) {
+        return false;
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(causes); i++) {
+        if (why_error(view->status, causes[i]) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void explain_quorum(struct inquiry *in)
 {
     const struct why_quorum *q = &in->quorum;
-    if (q->serves && q->heard < q->voters && q->heard == q->voters / 2 + 1) {
+    uint32_t stuck = 0;
+    for (size_t i = 0; i < members_count(q->witness->known); i++) {
+        stuck += is_stuck_voter(in, q->witness->known->members[i]);
+    }
+    const uint32_t sound = q->heard - stuck;
+    if (q->serves && sound < q->voters && sound <= q->voters / 2 + 1) {
+        const char *also = ", including those whose disks keep them from applying writes";
         findings_add(&in->list, FINDING_WARNING, "cluster",
-                     "one more failure makes it unavailable; bring the missing voters back first");
+                     "one more failure makes it unavailable; bring the missing voters back first%s",
+                     stuck > 0 ? also : "");
     } else if (!q->serves && why_has_begun(q->witness)) {
         findings_add(&in->list, FINDING_PROBLEM, "cluster", "%s",
                      q->heard > q->voters / 2

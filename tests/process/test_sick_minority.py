@@ -434,8 +434,9 @@ def test_hash_or_backup_that_waits_for_the_disk_leaves_the_node_ready(command, t
         with unless_stalled(0.1, disk=True), cold_cluster(1, 300, 3) as (c, errors), ThreadPoolExecutor(1) as pool:
             errors[0].hang("r", "/state*.val")
             words = command.replace("FILE", str(tmp_path / "backup")).split()
-            result = pool.submit(c.cli, *words, flags=["--timeout", "60s"])
-            wait_for(errors[0].met, "the read")
+            result = pool.submit(synod, *words, "--endpoints", c[1].endpoint, "--timeout=60s")
+            wait_for(lambda: errors[0].met() or result.done(), "the read")
+            assert not result.done(), result.result()
             time.sleep(6)  # That is twenty times disk_stuck_ms.
             ready = c[1].http("/readyz")
             errors[0].end()
@@ -499,14 +500,34 @@ def test_node_that_cannot_apply_does_not_fill_its_disk_and_catches_up(reads, eng
         assert b"NOSPACE" not in c.cli("alarm", "list", node=2).stdout
         assert not c[1].files("state2")  # It could not install a snapshot.
         assert shutil.disk_usage(c[1].data_dir).free > disk_mib * MIB // 2  # It has room to apply its log.
-        if reads == "fail":
-            assert c.cli("get", "small", "--consistency=s", node=1).stdout == b"small\nv\n"
+        assert b"one more failure" in c.cli("why").stdout
+        assert c.cli("get", "small", "--consistency=s", "--timeout=1s", node=1).returncode != 0
 
         errors.end()
         wait_for(c[1].ready, "the node to catch up", 3 * PATIENCE)
         c.wait_equal()
         assert c.get("hot", node=1) == "h" * (MIB // 2)
         assert not c[1].files("damaged-*")
+
+
+def test_node_that_cannot_apply_serves_its_old_copy_only_if_the_others_may_not_serve():
+    def answers():
+        return "kvs" in next(post(c[1], "kv/range", key=b64("k1"), keys_only=True, serializable=True))
+
+    with cold_cluster(3, 500, 3) as (c, errors):
+        errors[0].fail("EACCES", "r", "/state*.val")
+        assert answers()
+        assert compare_and_put(c[2], key="k0")["succeeded"]
+        wait_for(lambda: not answers(), "the refusal")
+        for probe in "/livez", "/livez/serializable_read", "/health?serializable=true":
+            assert c[1].http(probe)[0] == 200
+        wait_for(lambda: b"one more failure" in c.cli("why").stdout, "the warning")
+        c.kill(3)
+        wait_for(answers, "the old copy, once the others are no quorum")
+        c.start(3)
+        wait_for(lambda: not answers(), "the refusal")
+        errors[0].end()
+        wait_for(answers, "the node to go on")
 
 
 @contextlib.contextmanager

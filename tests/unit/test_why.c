@@ -278,6 +278,53 @@ TEST(test_why_disk_that_others_have_filled_is_not_blamed_on_the_keys)
     assert_has(findings_of(&views), "delete keys");
 }
 
+/* Node 1 is down. `stuck` has the ids of the nodes that report this error, and are not ready. */
+static bool warns_of_a_failure(const char *stuck, const char *error)
+{
+    struct report reports[5] = {0};
+    for (const char *id = stuck; *id != '\0'; id++) {
+        reports[*id - '1'].errors[0] = error;
+    }
+    for (uint32_t i = 0; i < 5; i++) {
+        reports[i].hears = "2345";
+    }
+    struct why_views views = views_from(reports);
+    views.at[0] = views.at[--views.count];
+    for (uint32_t i = 0; i < views.count; i++) {
+        for (uint32_t k = 0; k < 5; k++) {
+            const bool itself = KNOWN(views, i)->node == k + 1;
+            KNOWN(views, i)->members[k]->ready = itself || strchr(stuck, '1' + (int) k) == NULL;
+        }
+    }
+    return strstr(findings_of(&views), "one more failure makes it unavailable") != NULL;
+}
+
+TEST(test_why_voter_whose_disk_keeps_it_from_applying_counts_as_missing)
+{
+    static const char *const errors[] = {"this node cannot read its state",
+                                         "damage in its state blocks this node",
+                                         "the disk of the state hangs (7 s)",
+                                         "the log is damaged: data/log was deleted",
+                                         "a snapshot needs 5 MB more disk space"};
+    for (size_t i = 0; i < ARRAY_SIZE(errors); i++) {
+        assert_false(warns_of_a_failure("", errors[i]));
+        assert_true(warns_of_a_failure("2", errors[i]));
+        assert_true(warns_of_a_failure("5", errors[i])); /* This is the reporting node. */
+        assert_true(warns_of_a_failure("23", errors[i]));
+    }
+    assert_false(warns_of_a_failure("2", "other files fill the disk of this node"));
+}
+
+TEST(test_why_slow_disks_of_ready_voters_are_no_missing_votes)
+{
+    const struct report slow = {.errors = {"the disk of the log hangs (3 s)"}};
+    const struct why_views views = views_from((struct report[]) {slow, slow, slow, slow, slow});
+    for (uint32_t i = 0; i < 25; i++) {
+        KNOWN(views, i / 5)->members[i % 5]->ready = true;
+    }
+    assert_null(strstr(findings_of(&views), "one more failure"));
+}
+
 TEST(test_why_member_without_a_client_address_is_not_said_to_be_silent)
 {
     struct why_views views = views_from(healthy);

@@ -47,4 +47,8 @@ uint64_t disk_monitor_verified_index(const struct disk_monitor *d);
  * either, but the disk is not to blame. */
 int disk_monitor_refusal(const struct disk_monitor *d);
 
+/* Whether lost or unreadable files stop this node, and the others may be unable to serve in its
+ * place. A serializable read may then be the last way to save the keys. */
+bool disk_monitor_needs_rescue(const struct disk_monitor *d);
+
 #endif
