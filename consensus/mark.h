@@ -185,6 +185,8 @@
     X(REPLICA_APPLY_WANTS_ROWS, "replica_apply_wants_rows", MARK_ANY)                              \
     X(REPLICA_APPLY_PAUSES, "replica_apply_pauses", MARK_ANY)                                      \
     X(REPLICA_TRIMMED, "replica_trimmed", MARK_ANY)                                                \
+    /* no later write has deleted what a trim left */                                              \
+    X(REPLICA_LOG_SWEPT, "replica_log_swept", MARK_ANY)                                            \
     X(REPLICA_HASH_COMPARED, "replica_hash_compared", MARK_ANY)                                    \
     X(REPLICA_STRAY_KEY, "replica_stray_key", MARK_ANY)                                            \
     X(REPLICA_STRAY_FOR_EARLIER_LIFE, "replica_stray_for_earlier_life", MARK_ANY)                  \

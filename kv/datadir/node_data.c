@@ -136,6 +136,7 @@ static int open_log(const struct node_data_options *o, struct logstore_options o
                     struct node_data *data, struct error *error)
 {
     options.write_buffer_size = o->log_write_buffer;
+    options.sweep_step = o->log_sweep_step;
     options.read_only = o->read_only || data->log_on_hold;
     options.unlocked = o->unlocked;
     options.device = o->device;

@@ -37,6 +37,7 @@ struct node_data_options {
     const struct store_ops *log_store;
     const struct store_ops *state_store;
     size_t log_write_buffer;
+    uint64_t log_sweep_step; /* See logstore_options. The simulator lowers it to reach sweeps. */
     size_t state_write_buffer;
     size_t state_cache;
     uint32_t state_filter_bits;

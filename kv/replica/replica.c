@@ -577,6 +577,11 @@ void replica_log_trimmed(struct replica *r, struct log_pos pos)
     trimmer_done(&r->trimmer, pos);
 }
 
+void replica_log_swept(struct replica *r, bool more)
+{
+    trimmer_swept(&r->trimmer, more);
+}
+
 void replica_state_flushed(struct replica *r, struct state_flush *flush, int err)
 {
     flusher_done(&r->flusher, flush, err);
@@ -789,6 +794,10 @@ static void trim(struct replica *r)
 {
     const uint64_t needed = snapshot_sender_needs(&r->sender);
     const bool grows = needed != UINT64_MAX && space_monitor_log_may_grow(&r->space);
+    /* A sweep rewrites old rows, and a write that meets damage there would stop the node. */
+    if ((r->disk.damage & DAMAGE_LOG) == 0) {
+        trimmer_sweep(&r->trimmer);
+    }
     if (!r->disk.status.may_mend) {
         trimmer_run(&r->trimmer, needed, grows);
         return;

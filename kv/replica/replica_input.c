@@ -344,6 +344,11 @@ void replica_disk_measured(struct replica *r, const struct disk_measure *disk)
     space_monitor_measured(&r->space, disk);
 }
 
+void replica_log_has_leftovers(struct replica *r)
+{
+    trimmer_note_leftovers(&r->trimmer);
+}
+
 void replica_reads_measured(struct replica *r, struct read_progress progress)
 {
     r->disk.reads = progress;

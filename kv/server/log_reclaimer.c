@@ -59,11 +59,9 @@ int log_reclaimer_start(struct log_reclaimer *r, struct server_context *context,
     return worker_new(context->loop, &options, &r->worker, error);
 }
 
-void log_reclaimer_consider(struct log_reclaimer *r, bool trimming)
+void log_reclaimer_begin(struct log_reclaimer *r)
 {
-    /* A node that restarts often may never write enough for a round. */
-    bool due = r->pace.written >= r->pace.margin / ROUND_PARTS || (trimming && !r->ever);
-    if (due && worker_pending(r->worker) == 0) {
+    if (worker_pending(r->worker) == 0) {
         ASSERT(r->pace.began_us == 0);
         r->ever = true;
         r->pace.written = 0;
@@ -71,6 +69,20 @@ void log_reclaimer_consider(struct log_reclaimer *r, bool trimming)
         int err = worker_submit(r->worker, &r->round.job);
         ASSERT(err == OK);
     }
+}
+
+void log_reclaimer_consider(struct log_reclaimer *r, bool trimming)
+{
+    /* A node that restarts often may never write enough for a round. */
+    if (r->pace.written >= r->pace.margin / ROUND_PARTS || (trimming && !r->ever)) {
+        log_reclaimer_begin(r);
+    }
+}
+
+/* Steady writes leave less than twice a round's share of the margin, so they get no extra round. */
+enum log_leftovers log_pace_leftovers(const struct log_pace *pace)
+{
+    return logstore_leftovers(pace->log, 2 * pace->margin / ROUND_PARTS);
 }
 
 /* Half of the room is free at once. Nobody knows how long the round will take, so the other half

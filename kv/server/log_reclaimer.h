@@ -40,8 +40,13 @@ struct log_reclaimer {
 MUST_USE int log_reclaimer_start(struct log_reclaimer *r, struct server_context *context,
                                  struct error *error);
 
+/* Begins a round, unless one is in flight. */
+void log_reclaimer_begin(struct log_reclaimer *r);
 /* Begins a round if one is due. `trimming` says that the log is about to be trimmed. */
 void log_reclaimer_consider(struct log_reclaimer *r, bool trimming);
+
+/* Returns what logstore_leftovers finds. A worker's thread calls this. */
+enum log_leftovers log_pace_leftovers(const struct log_pace *pace);
 
 /* The log writer's thread calls this before each group. It counts the writes, and may wait.
  * `taken_us` is when the thread took its present batch of jobs. The loop hears of none of them

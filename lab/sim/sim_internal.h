@@ -85,8 +85,8 @@ struct greeting {
 /* Log writes of one group or a trim, under way or waiting. */
 struct job {
     struct list_node node;
-    struct log_write *write; /* NULL: a trim */
-    struct log_pos trim;
+    struct log_write *write; /* NULL: a trim, or a sweep */
+    struct log_pos trim;     /* The index is 0 for a sweep. */
 };
 
 enum connection_state { CONNECTION_DOWN, CONNECTION_DIALLED, CONNECTION_UP };
@@ -116,6 +116,7 @@ struct sim_space {
     uint64_t evidence;
     uint64_t evidence_index; /* of the newest state among the evidence */
     uint64_t measure_us;     /* when the node measures its disk next */
+    uint64_t leftovers_us;   /* when it looks for leftovers in its log next */
     uint64_t lost_us;        /* when a fault last took data from the disk */
     uint64_t lost_index;     /* of the durable state before that fault */
 };
@@ -311,6 +312,7 @@ void sim_node_stop_clock(struct sim *sim, struct node *n, uint64_t until_us);
 /* sim_io.c */
 void sim_io_write(struct node *n, struct log_write *write);
 void sim_io_trim(struct node *n, struct log_pos pos);
+void sim_io_sweep(struct node *n);
 void sim_io_configure(struct sim *sim, struct node *n, const struct configuration *configuration);
 void sim_io_start(struct sim *sim, struct node *n);
 void sim_io_flush(struct sim *sim, struct node *n, struct state_flush *flush);

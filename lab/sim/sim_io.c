@@ -85,6 +85,11 @@ void sim_io_trim(struct node *n, struct log_pos pos)
     enqueue(n, NULL, pos);
 }
 
+void sim_io_sweep(struct node *n)
+{
+    enqueue(n, NULL, (struct log_pos) {0});
+}
+
 /* A trim goes alone, writes mostly together: what was queued when the writer looked. */
 void sim_io_start(struct sim *sim, struct node *n)
 {
@@ -126,7 +131,8 @@ static int log_perform(struct node *n)
     struct job *first = list_entry(list_first(&n->log_group), struct job, node);
     uint32_t count = 0;
     if (first->write == NULL) {
-        return logstore_trim(n->data.log, first->trim);
+        return first->trim.index == 0 ? logstore_sweep(n->data.log)
+                                      : logstore_trim(n->data.log, first->trim);
     }
     LIST_FOR_EACH(&n->log_group, node) {
         writes[count++] = list_entry(node, struct job, node)->write;
@@ -175,7 +181,7 @@ static void log_done(struct sim *sim, struct node *n)
         struct job *job = list_entry(node, struct job, node);
         if (job->write != NULL) {
             observer_synced(sim->observer, n->id, job->write);
-        } else {
+        } else if (job->trim.index != 0) {
             observer_trimmed(sim->observer, n->id, job->trim);
             sim_count(sim, COUNT_TRIMS);
         }
@@ -185,8 +191,10 @@ static void log_done(struct sim *sim, struct node *n)
         struct job *job = list_entry(node, struct job, node);
         if (job->write != NULL) {
             replica_log_stored(n->replica, job->write->id);
-        } else {
+        } else if (job->trim.index != 0) {
             replica_log_trimmed(n->replica, job->trim);
+        } else {
+            replica_log_swept(n->replica, logstore_leftovers(n->data.log, 1) != LEFTOVERS_NONE);
         }
     }
     jobs_free(&n->log_group);

@@ -143,6 +143,9 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
     if (out->trim.index != 0) {
         sim_io_trim(n, out->trim);
     }
+    if (out->sweep) {
+        sim_io_sweep(n);
+    }
     sim_io_start(sim, n);
     if (out->flush != NULL) {
         sim_io_flush(sim, n, out->flush);
@@ -363,6 +366,7 @@ static struct node_data_options data_options(struct sim *sim, struct node *n,
         .dir = DISK,
         .log_store = &sim_store_ops,
         .state_store = &sim_store_ops,
+        .log_sweep_step = sim->scenario->options[OPTION_ANSWER_STEP],
         .identity = identity,
         .members = &options->consensus.members,
         .machine = &options->state,

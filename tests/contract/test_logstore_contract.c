@@ -593,6 +593,44 @@ TEST(test_logstore_trimmed_rows_go_with_later_writes)
     assert_int_equal(rows_on_disk(t), 5400 - 4980 + 1);
 }
 
+/* Returns the number of steps. */
+static uint32_t sweep_to_the_end(struct test_logstore *t)
+{
+    uint32_t steps = 0;
+    for (; logstore_leftovers(t->log, 1) == LEFTOVERS_TO_SWEEP; steps++) {
+        assert_in_range(steps, 0, 100);
+        assert_ok(logstore_sweep(t->log));
+    }
+    return steps;
+}
+
+TEST(test_logstore_trimmed_rows_go_with_sweeps_and_without_writes)
+{
+    struct test_logstore *t = *state;
+    test_logstore_open(t, true);
+    assert_int_equal(logstore_leftovers(t->log, 1), LEFTOVERS_NONE);
+    for (uint64_t i = 0; i < 50; i++) {
+        test_logstore_append(t, 1, i * 100 + 1, i * 100 + 100);
+    }
+    assert_ok(logstore_trim(t->log, pos_of(4998, 1)));
+    test_logstore_open(t, false);
+    assert_true(sweep_to_the_end(t) >= 4);
+    if (t->rows->ops->reclaim != NULL) {
+        assert_int_equal(logstore_leftovers(t->log, UINT64_MAX), LEFTOVERS_NONE);
+        assert_int_equal(logstore_leftovers(t->log, 1), LEFTOVERS_TO_RECLAIM);
+        assert_ok(logstore_reclaim(t->log, 1));
+    }
+    assert_int_equal(logstore_leftovers(t->log, 1), LEFTOVERS_NONE);
+
+    const uint64_t size = logstore_disk_size(t->log);
+    for (uint32_t i = 0; i < 100; i++) {
+        assert_ok(logstore_sweep(t->log));
+    }
+    assert_int_equal(logstore_disk_size(t->log), size);
+    assert_string_equal(test_logstore_contents(t, 1), "4999@1 5000@1");
+    assert_int_equal(rows_on_disk(t), 2);
+}
+
 /* ---- reading ---- */
 
 TEST(test_logstore_read_gives_range)

@@ -93,6 +93,15 @@ static int trim_to(struct logstore *log, uint64_t index, struct crash_place *at)
     return logstore_trim(log, (struct log_pos){.index = index, .epoch = at->serial});
 }
 
+static int sweep_and_reclaim(struct logstore *log)
+{
+    int rc = OK;
+    while (rc == OK && logstore_leftovers(log, 1) == LEFTOVERS_TO_SWEEP) {
+        rc = logstore_sweep(log);
+    }
+    return rc == OK ? logstore_reclaim(log, 1) : rc;
+}
+
 static int log_apply(const struct crash_target *t, struct logstore *log, uint32_t op,
                      struct crash_place *at)
 {
@@ -112,7 +121,7 @@ static int log_apply(const struct crash_target *t, struct logstore *log, uint32_
     case CRASH_OP_TRIM:
         return trim_to(log, at->trimmed + (entries > 0 ? (entries + 1) / 2 : 2), at);
     case CRASH_OP_RECLAIM:
-        return logstore_reclaim(log, 1);
+        return sweep_and_reclaim(log);
     case CRASH_OP_JUMP:
         return trim_to(log, at->last + 5, at);
     case CRASH_OP_TRIM_MOST:

@@ -11,9 +11,12 @@ import os
 import re
 import subprocess
 import threading
+import time
+
+import pytest
 
 from load import BENCH
-from synod_cluster import Cluster
+from synod_cluster import Cluster, wait_for
 
 MB = 1 << 20
 KEEP = int(os.environ.get("KEEP_MB", 64)) * MB
@@ -92,3 +95,37 @@ def test_disk_and_memory_stay_bounded():
     for engine in ENGINES:
         for store in LOGS:
             stays_bounded(engine, store)
+
+
+def files_of_log(node):
+    try:
+        return {f.name: (f.stat().st_size, f.stat().st_mtime_ns) for f in os.scandir(f"{node.data_dir}/log")}
+    except FileNotFoundError:
+        return None
+
+
+@pytest.mark.parametrize("store", LOGS)
+@pytest.mark.parametrize("entry_size", [50000, pytest.param(1000000, marks=pytest.mark.long)])
+def test_idle_log_shrinks_to_a_lowered_limit_and_then_writes_nothing(store, entry_size):
+    sections = {"limits": {"batch_commands_max": 1}, "storage": {"log": store, "log_write_buffer_bytes": 16 * MB}}
+    with Cluster(nodes=1, sections=sections) as c:
+        c.start()
+        subprocess.run([BENCH, "put", "--endpoints", c[1].endpoint, "--key-space", "10", "--warmup", "0", "--clients", "8",
+                        "--value-size", str(entry_size), "--total", str(120 * MB // entry_size)],
+                       stdout=subprocess.DEVNULL, check=True)
+        c.put("last", "1")
+        c.stop()
+        assert size_of(c[1], "log") > 100 * MB
+        c.sections["limits"]["log_keep_bytes"] = 2 * MB
+        c.write_config()
+        c.start()
+        wait_for(lambda: size_of(c[1], "log") < 20 * MB, "the log to shrink")
+
+        def is_quiet():
+            before = files_of_log(c[1])
+            time.sleep(1.5)  # The node looks for leftovers once a second.
+            return before is not None and files_of_log(c[1]) == before
+
+        wait_for(is_quiet, "the writes to end")
+        c.restart()
+        assert c.get("last") == "1"

@@ -354,6 +354,7 @@ static void collect(struct replica_output *out)
         node.flush = out->flush;
     }
     node.trim = out->trim.index != 0 ? out->trim : node.trim;
+    node.sweeps += out->sweep;
     if (out->configuration != NULL) {
         node.configuration = *out->configuration;
     }

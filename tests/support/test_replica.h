@@ -62,6 +62,7 @@ struct test_replica {
     uint32_t fetches_count;
     struct state_flush *flush;
     struct log_pos trim;
+    uint32_t sweeps; /* how many steps of a sweep the node has asked for */
     struct configuration configuration; /* not yet durable; no members: nothing */
     struct arena arena;                 /* of requests and answers as text */
     char why[1024];                     /* of the last node_greet */

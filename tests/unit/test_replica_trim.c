@@ -44,6 +44,38 @@ TEST(test_replica_log_is_trimmed_by_bytes)
     assert_in_range(kept_after(0), 7, 9);
 }
 
+static uint32_t sweeps_after_a_while(void)
+{
+    node_turn();
+    node_pass(1000000);
+    return node.sweeps;
+}
+
+TEST(test_replica_log_is_swept_one_step_at_a_time_until_nothing_is_left)
+{
+    node_start_leading();
+    kept_after(100);
+    assert_int_equal(sweeps_after_a_while(), 0);
+    replica_log_has_leftovers(node.replica);
+    assert_int_equal(sweeps_after_a_while(), 1);
+    replica_log_has_leftovers(node.replica);
+    assert_int_equal(sweeps_after_a_while(), 1);
+    replica_log_swept(node.replica, true);
+    assert_int_equal(sweeps_after_a_while(), 2);
+    replica_log_swept(node.replica, false);
+    assert_int_equal(sweeps_after_a_while(), 2);
+}
+
+TEST(test_replica_log_is_not_swept_while_it_is_damaged)
+{
+    node_start_leading();
+    replica_disk_damaged(node.replica, DAMAGE_LOG);
+    replica_log_has_leftovers(node.replica);
+    assert_int_equal(sweeps_after_a_while(), 0);
+    replica_disk_damaged(node.replica, DAMAGE_STATE);
+    assert_int_equal(sweeps_after_a_while(), 1);
+}
+
 static void job_done(enum snapshot_job_kind kind)
 {
     struct snapshot_job *job = list_entry(list_pop_front(&node.jobs), struct snapshot_job, node);

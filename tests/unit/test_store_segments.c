@@ -292,6 +292,62 @@ TEST(test_segments_keep_the_files_of_an_iterator_and_no_longer)
     assert_int_equal(test_store_rows(t), 0);
 }
 
+static void delete_rows(struct test_store *t, uint32_t first, uint32_t end)
+{
+    struct store_batch *batch = store_batch_new();
+    for (uint32_t n = first; n < end; n++) {
+        uint8_t key[4];
+        enc_put_be32(key, n);
+        store_batch_delete(batch, bytes_of(key, sizeof key));
+    }
+    assert_ok(store_write(t->store, batch, true));
+    store_batch_free(batch);
+}
+
+static void shrink_to_the_end(struct test_store *t)
+{
+    for (uint32_t steps = 0; store_shrinks(t->store); steps++) {
+        assert_in_range(steps, 0, 100);
+        delete_rows(t, 0, 0);
+    }
+}
+
+/* The rows that stay are the oldest, the newest, or spread over all files. */
+TEST(test_segments_shrink_with_empty_batches_and_then_ask_for_none)
+{
+    enum { MANY = 20 * FILE_SECTORS };
+    struct test_store *t = *state;
+    create(t);
+    for (uint32_t gap = 15; gap <= MANY; gap = 3 * gap + 100) {
+        for (uint32_t shift = 0; shift < 2; shift++) {
+            test_store_fill(t, 0, MANY);
+            for (uint32_t n = 0; n < MANY; n += gap) {
+                delete_rows(t, n + shift, n + shift + gap - 1);
+            }
+            const int rows = test_store_rows(t);
+            test_store_open(t, false);
+            assert_true(store_shrinks(t->store));
+            shrink_to_the_end(t);
+            assert_in_range(store_disk_size(t->store), 1, 6 * FILE_SIZE);
+            assert_int_equal(test_store_rows(t), rows);
+            test_store_open(t, false);
+        }
+    }
+}
+
+TEST(test_segments_ask_for_no_write_while_an_iterator_keeps_their_files)
+{
+    struct test_store *t = *state;
+    struct store_iter *it = NULL;
+    create(t);
+    test_store_fill(t, 0, 10 * FILE_SECTORS);
+    assert_ok(store_iter_new(t->store, &it));
+    delete_rows(t, 0, 10 * FILE_SECTORS);
+    assert_false(store_shrinks(t->store));
+    store_iter_free(it);
+    assert_true(store_shrinks(t->store));
+}
+
 TEST(test_segments_of_a_small_log_are_small)
 {
     struct test_store *t = *state;
@@ -329,6 +385,7 @@ TEST(test_segments_damaged_row_fails_a_write_unless_the_scrubber_has_reported_it
     assert_int_equal(rc, ERR_CORRUPT);
     assert_ok(churn(t));
     assert_int_equal(test_store_get(t, 2), ERR_CORRUPT);
+    shrink_to_the_end(t); /* It must not ask for writes that cannot help. */
 
     /* Once the row is trimmed, the others move again and free the damaged file. */
     delete_row(t, 2);

@@ -4,6 +4,7 @@
  * Every change is one synced batch, so the rows are always those of some prefix of the writes (D4).
  * Trimming moves the trimmed row first. From then on nobody looks at the rows at or below it, and
  * later writes delete them, a few each: that costs no sync of its own and never holds up an append.
+ * If too few writes come, logstore_sweep does the rest.
  * The trimmed row says how far this came, so that recovery neither walks over the remains of
  * deleted rows nor forgets some.
  */
@@ -102,6 +103,12 @@ static void put_initial(struct store_batch *batch, const struct logstore_options
 
 /* ---- opening ---- */
 
+static void publish_sweep(struct logstore *s)
+{
+    s->swept = s->at.trimmed.swept;
+    s->unswept = s->at.trimmed.swept < s->at.trimmed.sweep_to;
+}
+
 int logstore_open(const struct store_ops *rows, const char *path,
                   const struct logstore_options *options, struct logstore **ret_store,
                   struct error *error)
@@ -111,6 +118,7 @@ int logstore_open(const struct store_ops *rows, const char *path,
     s->read_only = options->read_only;
     s->batch = store_batch_new();
     s->format_max = options->format_max == 0 ? FORMAT_NEWEST : options->format_max;
+    s->sweep_step = options->sweep_step == 0 ? SWEEP_TRIM : options->sweep_step;
     size_t buffer = options->write_buffer_size;
     s->frugal = buffer != 0 && buffer < FRUGAL_BUFFER;
     const struct store_options store_options = {
@@ -135,6 +143,7 @@ int logstore_open(const struct store_ops *rows, const char *path,
         logstore_close(s);
         return rc;
     }
+    publish_sweep(s);
     *ret_store = s;
     return OK;
 }
@@ -259,7 +268,7 @@ static void add_promises(struct store_batch *batch, struct log_cursors *at,
     }
 }
 
-static void add_trim(struct store_batch *batch, struct log_cursors *at, struct log_pos pos)
+static void add_trim(struct logstore *s, struct log_cursors *at, struct log_pos pos)
 {
     struct logrow_trimmed *t = &at->trimmed;
     if (t->swept == t->sweep_to) {
@@ -269,8 +278,8 @@ static void add_trim(struct store_batch *batch, struct log_cursors *at, struct l
     t->sweep_to = u64_max(t->sweep_to, u64_min(pos.index, u64_max(at->last, at->promise_last)));
     t->pos = pos;
     at->last = u64_max(at->last, pos.index);
-    add_sweep(batch, at, SWEEP_TRIM);
-    put_trimmed(batch, t);
+    add_sweep(s->batch, at, s->sweep_step);
+    put_trimmed(s->batch, t);
 }
 
 static void add_snapshot(struct logstore *s, struct log_cursors *at,
@@ -281,7 +290,7 @@ static void add_snapshot(struct logstore *s, struct log_cursors *at,
     if (t->sweep_to < t->pos.index) { /* what the snapshot before left: see logstore_trim */
         add_sweep(s->batch, at, t->sweep_to - t->swept);
     }
-    add_trim(s->batch, at, label->pos);
+    add_trim(s, at, label->pos);
     for (uint32_t i = 0; i < label->signs_count; i++) {
         add_stop_sign(s, &label->signs[i]);
     }
@@ -293,6 +302,7 @@ static int commit_batch(struct logstore *s, const struct log_cursors *at)
     s->failure = store_write(s->store, s->batch, true);
     if (s->failure == OK) {
         s->at = *at;
+        publish_sweep(s);
         s->format = (uint16_t) u64_max(s->format, s->format_signed);
     }
     if (s->frugal && store_batch_size(s->batch) > FRUGAL_BATCH) {
@@ -366,6 +376,37 @@ static int sweep_all(struct logstore *s)
     return OK;
 }
 
+/* Unlike sweep_all, this reads no trimmed row, so damage among those cannot fail it. */
+int logstore_sweep(struct logstore *s)
+{
+    struct log_cursors at = s->at;
+    store_batch_clear(s->batch);
+    if (s->unswept) {
+        add_sweep(s->batch, &at, s->sweep_step);
+        put_trimmed(s->batch, &at.trimmed);
+    } else if (!store_shrinks(s->store)) {
+        return OK;
+    }
+    return commit_batch(s, &at);
+}
+
+/* A compaction may be unable to drop some rows, so each deletion leads to at most one. */
+enum log_leftovers logstore_leftovers(struct logstore *s, uint64_t size_min)
+{
+    if (s->unswept || store_shrinks(s->store)) {
+        return LEFTOVERS_TO_SWEEP;
+    }
+    const uint64_t swept = s->swept;
+    if (swept == s->reclaimed) {
+        return LEFTOVERS_NONE;
+    }
+    const struct logrow_key first = logrow_key(LOGROW_ENTRY, 1);
+    const struct logrow_key end = logrow_key(LOGROW_ENTRY, swept + 1);
+    const uint64_t size =
+        store_reclaimable(s->store, logrow_key_bytes(&first), logrow_key_bytes(&end));
+    return size >= size_min ? LEFTOVERS_TO_RECLAIM : LEFTOVERS_NONE;
+}
+
 int logstore_trim(struct logstore *s, struct log_pos pos)
 {
     if (pos.index <= s->at.trimmed.pos.index) {
@@ -380,7 +421,7 @@ int logstore_trim(struct logstore *s, struct log_pos pos)
     }
     struct log_cursors at = s->at;
     store_batch_clear(s->batch);
-    add_trim(s->batch, &at, pos);
+    add_trim(s, &at, pos);
     return commit_batch(s, &at);
 }
 

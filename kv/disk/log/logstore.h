@@ -6,8 +6,8 @@
  * and in the simulator. Rows: docs/internals/storage-format.md.
  *
  * Every write is one atomic synced batch (group commit: several log_writes in a call). Threads:
- * open, recover, write, trim and close on the writer's; read, reclaim, settled, scrub, disk_size
- * and last_error on any other at the same time.
+ * open, recover, write, trim, sweep and close on the writer's; read, leftovers, reclaim, settled,
+ * scrub, disk_size and last_error on any other at the same time.
  *
  * Fatal errors (err_is_fatal): the log is finished and the process must stop without answering for
  * that write. After a failed write, every later one gives the same error and does not touch the
@@ -56,6 +56,7 @@ struct logstore_options {
     bool unlocked;       /* as in store_options */
     void *device;        /* as in store_options; NULL legal */
     uint16_t format_max; /* refuse the log of a cluster with a newer format; 0: FORMAT_NEWEST */
+    uint64_t sweep_step; /* A trim or a sweep deletes this many indexes at once; 0: 1,024. */
 };
 
 /* What recovery finds. Owned by the caller: logstore_recovery_release. */
@@ -177,9 +178,20 @@ MUST_USE int logstore_write(struct logstore *s, const struct log_write *const *w
  * Drops all entries and promises at or below pos.index and remembers pos; nothing to do when that
  * much is dropped already. pos.index may be above the last entry (a snapshot was installed): the
  * log goes on after it. Durable on return; the rows are deleted in bounded steps with later
- * writes. Errors: as logstore_write; ERR_CORRUPT or ERR_IO if it cannot read those rows.
+ * writes, or by logstore_sweep.
+ * Errors: as logstore_write; ERR_CORRUPT or ERR_IO if it cannot read those rows.
  */
 MUST_USE int logstore_trim(struct logstore *s, struct log_pos pos);
+
+/* What it takes next to get back the space of trimmed entries. */
+enum log_leftovers { LEFTOVERS_NONE, LEFTOVERS_TO_SWEEP, LEFTOVERS_TO_RECLAIM };
+
+/* Less than size_min bytes, which is not 0, are not worth a logstore_reclaim. */
+enum log_leftovers logstore_leftovers(struct logstore *s, uint64_t size_min);
+
+/* Takes one bounded step to delete the rows and files that trims have left. It writes nothing if
+ * there are none. Errors: as logstore_write. */
+MUST_USE int logstore_sweep(struct logstore *s);
 
 /* Gives back the space of the rows that trims have deleted, if that is about size_min or more. In
  * any case the store merges the latest writes, lest it copy many at once later. Thread and time:

@@ -36,6 +36,11 @@ struct logstore {
     uint64_t seen;
     uint32_t forgotten; /* The configuration that the witness of a stale log names, or 0. */
     struct log_cursors at;
+    uint64_t sweep_step; /* See logstore_options. */
+    /* These three are for logstore_leftovers, which other threads call. */
+    _Atomic uint64_t swept;     /* at.trimmed.swept */
+    _Atomic bool unswept;       /* Trimmed rows are left above that index. */
+    _Atomic uint64_t reclaimed; /* what `swept` was when logstore_reclaim last began */
     int failure; /* of a write: `at` stays behind it, so later writes do not fit */
     struct store_batch *batch;
     uint64_t epoch; /* of the hard state, for the witness */

@@ -742,6 +742,7 @@ int logstore_reclaim(struct logstore *s, uint64_t size_min)
     }
     store_iter_free(it); /* it would keep the old files */
     if (rc == OK) {
+        s->reclaimed = trimmed.swept;
         bool merged = reclaim_rows(s, trimmed.swept, LOGROW_ENTRY, size_min);
         /* The keys of promises lie between those of every write, also where there are none. */
         (void) reclaim_rows(s, trimmed.swept, LOGROW_PROMISE, merged ? size_min : 0);

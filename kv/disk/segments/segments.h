@@ -83,6 +83,10 @@ struct segments_keep {
     uint64_t for_readers; /* now */
 };
 
+/* Whether appends would delete a file if no record before `position` had to stay. Any thread may
+ * call this. */
+bool segments_have_surplus(const struct segments *g, uint64_t position);
+
 /* Appends the concatenation of `count` parts as one record of less than 4 GiB, atomically and
  * durably. Errors: ERR_NO_SPACE, ERR_IO. */
 MUST_USE int segments_append(struct segments *g, const struct bytes *parts, uint32_t count,

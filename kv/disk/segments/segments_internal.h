@@ -31,7 +31,7 @@ struct segments {
     uint64_t scrub_last; /* to `end`, as that was when it began; 0: there is none */
 
     /* Of the appender. */
-    uint64_t file_first; /* all files from this to file_last are there */
+    _Atomic uint64_t file_first; /* all files from this to file_last are there */
     uint64_t file_last;
     uint64_t file_sound; /* those below have damage that did no harm, and are not used again */
     _Atomic uint64_t kept; /* the oldest record to keep, as the last record says */

@@ -84,7 +84,7 @@ void output_job_done(struct output *o, const struct snapshot_job *job)
 bool output_empty(const struct output *o)
 {
     const struct output_arrays *a = &o->filling;
-    return list_empty(&o->writes) && list_empty(&o->jobs) && o->trim.index == 0 &&
+    return list_empty(&o->writes) && list_empty(&o->jobs) && o->trim.index == 0 && !o->sweep &&
            o->flush == NULL && a->loads_count == 0 && a->fetches_count == 0 &&
            a->replies_count == 0;
 }
@@ -97,6 +97,7 @@ void output_take(struct output *o, struct replica_output *ret_output)
     list_init(&ret_output->snapshot_jobs);
     list_splice_back(&ret_output->snapshot_jobs, &o->jobs);
     ret_output->trim = o->trim;
+    ret_output->sweep = o->sweep;
     ret_output->flush = o->flush;
     ret_output->loads = full.loads;
     ret_output->loads_count = full.loads_count;
@@ -105,6 +106,7 @@ void output_take(struct output *o, struct replica_output *ret_output)
     ret_output->replies = full.replies;
     ret_output->replies_count = full.replies_count;
     o->trim = (struct log_pos) {0};
+    o->sweep = false;
     o->flush = NULL;
     o->filling = o->lent;
     o->lent = full;

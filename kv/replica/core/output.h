@@ -18,6 +18,7 @@ struct output_arrays {
 struct output {
     struct list writes;        /* of struct log_write; replica.c appends to it */
     struct log_pos trim;       /* the trimmer sets it */
+    bool sweep;                /* The trimmer sets this, too. */
     struct state_flush *flush; /* the flusher sets it */
     struct list jobs;
     struct output_arrays filling; /* for the next output_take */

@@ -51,3 +51,26 @@ void trimmer_done(struct trimmer *t, struct log_pos pos)
     log_trim(t->ctx->log, pos);
     t->ctx->dirty = true;
 }
+
+void trimmer_note_leftovers(struct trimmer *t)
+{
+    t->leftovers = true;
+    t->ctx->dirty = true;
+}
+
+void trimmer_sweep(struct trimmer *t)
+{
+    if (t->leftovers && !t->sweeping && !t->ctx->stopping) {
+        context_mark(t->ctx, MARK_REPLICA_LOG_SWEPT);
+        t->sweeping = true;
+        t->output->sweep = true;
+    }
+}
+
+void trimmer_swept(struct trimmer *t, bool more)
+{
+    ASSERT(t->sweeping);
+    t->sweeping = false;
+    t->leftovers = more;
+    t->ctx->dirty = true;
+}
