@@ -295,7 +295,7 @@ const struct cli_command cli_get = {
     .examples =
         "  synod get greeting\n"
         "  synod get --prefix user/ --limit 10 --order descend --sort-by modify\n"
-        "  synod get picture --raw --fail > picture.png\n"
+        "  synod get picture --raw --fail > picture.tmp && mv picture.tmp picture.png\n"
         "  synod get --prefix \"\" -w table   # all keys\n"
         "  synod get greeting --rev 5 -w json\n",
     CLI_FLAGS(get_flags),

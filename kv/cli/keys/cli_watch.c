@@ -400,7 +400,8 @@ const struct cli_command cli_watch = {
         "Unlike in etcdctl, a word after -- is a key, not a command.\n",
     .examples = "  synod watch greeting\n"
                 "  synod watch --prefix user/ --rev 5 --prev-kv -w json\n"
-                "  synod watch config --exec 'cat > app.conf && systemctl reload app'\n",
+                "  synod watch config --exec '[ $SYNOD_WATCH_EVENT_TYPE = DELETE ] || "
+                "{ cat > app.conf && systemctl reload app; }'\n",
     CLI_FLAGS(watch_flags),
     .client = true,
     .run = run_watch,

@@ -130,7 +130,7 @@ const struct cli_command cli_export = {
         "Progress goes to stderr, and --timeout applies to each page of keys. If an export fails\n"
         "or is interrupted, 'synod import' refuses its output.\n\n"
         "An export has no history, users or roles. For a backup, use 'synod snapshot save'.\n",
-    .examples = "  synod export > all.jsonl\n"
+    .examples = "  synod export > all.tmp && mv all.tmp all.jsonl\n"
                 "  synod export app/ | synod import --endpoints 10.0.0.9:2379\n",
     CLI_FLAGS(flags),
     .client = true,
