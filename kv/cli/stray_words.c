@@ -56,20 +56,25 @@ static void note_taken_flags(struct cli *cli, const struct cli_args *args)
     }
 }
 
-static int check_range_end(struct cli *cli, const struct cli_args *args)
+static int check_range(struct cli *cli, const struct cli_args *args)
 {
-    const struct cli_flag *f = args->switch_before_second;
-    if (f == NULL || args->words_count != 2 || is_set(cli, args, "range")) {
-        return CLI_OK;
+    const bool meant = is_set(cli, args, "range");
+    for (uint32_t i = 0; i < 2 && args->words_count == 2; i++) {
+        const struct cli_flag *f = args->switch_before[i];
+        const char *word = args->words[i];
+        if (f == NULL || !stray_words_is_boolean(bytes_str(word))) {
+            continue;
+        }
+        /* --range confirms a range, unless its own value may have become the end. */
+        if (!meant || (i == 1 && strcmp(f->name, "range") == 0)) {
+            return cli_fail(cli, CLI_USAGE,
+                            "nothing was changed, because '%s' after --%s would be the %s of a "
+                            "range; to set the flag, write --%s=%s; for a range, %s",
+                            word, f->name, i == 0 ? "start" : "end", f->name, word,
+                            cli->command->range_advice);
+        }
     }
-    const char *end = args->words[1];
-    if (!stray_words_is_boolean(bytes_str(end))) {
-        return CLI_OK;
-    }
-    return cli_fail(cli, CLI_USAGE,
-                    "nothing was changed, because '%s' after --%s would be the end of a range; to "
-                    "set the flag, write --%s=%s; for a range, %s",
-                    end, f->name, f->name, end, cli->command->range_advice);
+    return CLI_OK;
 }
 
 int stray_words_check(struct cli *cli, const struct cli_args *args)
@@ -82,7 +87,7 @@ int stray_words_check(struct cli *cli, const struct cli_args *args)
     if (c->runs_command) {
         note_taken_flags(cli, args);
     }
-    return c->range_advice != NULL ? check_range_end(cli, args) : CLI_OK;
+    return c->range_advice != NULL ? check_range(cli, args) : CLI_OK;
 }
 
 bool stray_words_is_boolean(struct bytes word)

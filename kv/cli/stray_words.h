@@ -2,7 +2,7 @@
  * stray_words.h - notices a word that the parser has probably not taken as the user meant it.
  *
  * Flags may stand anywhere before "--". So a value, or a flag of the command that synod is to run,
- * can pass for a flag of synod, and the word after a switch can pass for the end of a range.
+ * can pass for a flag of synod, and the word after a switch can pass for either end of a range.
  */
 #ifndef SYNOD_KV_CLI_STRAY_WORDS_H
 #define SYNOD_KV_CLI_STRAY_WORDS_H

@@ -368,8 +368,8 @@ static void find_places(const struct cli_flag *flags, uint32_t count, const stru
             args->values[flag - flags].by_letter = value < LONG_BASE;
         } else if (value != WORD) {
             return; /* The parse reports the mistake. */
-        } else if (++words == 2) {
-            args->switch_before_second = last_switch;
+        } else if (++words <= ARRAY_SIZE(args->switch_before)) {
+            args->switch_before[words - 1] = last_switch;
         }
         last_switch = optarg == NULL ? flag : NULL;
     }

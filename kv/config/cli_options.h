@@ -70,7 +70,7 @@ struct cli_args {
     uint32_t words_count;
     uint32_t literal_count;               /* how many of the words follow "--" */
     const struct cli_flag *autocorrected; /* a word before "--" resembles this flag; or NULL */
-    const struct cli_flag *switch_before_second; /* stands right before words[1] without "=" */
+    const struct cli_flag *switch_before[2]; /* stands right before words[i] without "=" */
     size_t paths_size;
     char paths[CLI_PATHS_SIZE]; /* the paths in which ~ was replaced */
 };

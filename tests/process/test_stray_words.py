@@ -1,4 +1,4 @@
-"""A user's word does not pass for a flag, or for the end of a range (docs/guide/command-line.md)."""
+"""A user's word does not pass for a flag, or for either end of a range (docs/guide/command-line.md)."""
 
 import os
 import signal
@@ -69,6 +69,41 @@ def test_the_value_of_a_switch_ends_no_range(c, word):
     said(run(c, "txn", stdin=f"\ndel A --prev-kv {word}\n"), USAGE, "leave it out", "--range")
     assert run(c, f"del A --prev-kv={word}").returncode == OK
     assert c.get("B") == "kept"
+
+
+@pytest.mark.parametrize(
+    ("words", "advice"),
+    [
+        ("--prev-kv true user/7", "--prev-kv=true"),
+        ("--prev-kv off user/7", "--prev-kv=off"),
+        ("user/1 --range yes", "--range=yes"),
+        ("--range user/1 --range yes", "--range=yes"),
+    ],
+)
+def test_the_value_of_a_switch_starts_no_range_and_range_does_not_confirm_its_own(c, words, advice):
+    c.put("user/1", "kept")
+    said(run(c, f"del {words}"), USAGE, advice, "put --range before KEY")
+    said(run(c, "txn", stdin=f"\ndel {words}\n"), USAGE, "leave it out", "put --range before KEY")
+    assert c.get("user/1") == "kept"
+
+
+def test_the_value_of_a_switch_starts_no_revert(c):
+    c.put("user/1", "kept")
+    said(run(c, "revert --yes true user/7 --revision 1"), USAGE, "start of a range", "--yes=true", "after KEY")
+    assert c.get("user/1") == "kept"
+    assert run(c, "revert true user/7 --yes --revision 1").returncode == OK
+    assert c.get("user/1") is None
+
+
+@pytest.mark.parametrize(
+    "words", ["--prev-kv true", "--range true", "--range no z", "--range --prev-kv true z", "--range on yes", "true z"]
+)
+def test_such_a_word_can_be_a_key_that_is_read_and_deleted(c, words):
+    for line in f"del {words}", "txn":
+        c.put("true", "1")
+        assert b"true" in run(c, "get --keys-only true z").stdout
+        assert run(c, line, stdin=f"\ndel {words}\n").returncode == OK
+        assert c.get("true") is None
 
 
 @pytest.mark.parametrize("words", ["a --prev-kv on --range", "a on --prev-kv", "a --prev-kv -- on", "a --prev-kv y"])

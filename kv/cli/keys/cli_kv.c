@@ -357,7 +357,7 @@ const struct cli_command cli_del = {
     .group = "Keys and values",
     .name = "del",
     .refuses_odd_dash = true,
-    .range_advice = "add --range",
+    .range_advice = "put --range before KEY",
     CLI_WORDS("KEY [RANGE_END]", 1, 2, WORD_TEXT),
     .summary = "delete a key, or the keys of a range",
     .description =

@@ -313,8 +313,9 @@ struct op_words {
     uint32_t count;
     struct cli_range range; /* its flags */
     bool prev_kv, keys_only, count_only;
-    bool range_meant; /* --range */
-    bool stray_end;   /* RANGE_END looks like the value of the switch before it. */
+    bool range_meant;       /* --range */
+    bool prev_kv_has_value; /* An argument looks like the value of a --prev-kv before it. */
+    bool range_has_value;   /* RANGE_END looks like the value of a --range before it. */
     int64_t limit;
     int64_t revision;
     int64_t lease;
@@ -405,8 +406,9 @@ static int sort_words(struct parser *p, Api__RequestOp__RequestCase kind,
                     return fail(p, "this could delete far too much", w->text);
                 }
             }
-            if (flags && o.count == 1 && word_is(w - 1, "--prev-kv")) {
-                o.stray_end = !w->quoted && stray_words_is_boolean(w->text);
+            if (flags && !w->quoted && stray_words_is_boolean(w->text)) {
+                o.prev_kv_has_value |= word_is(w - 1, "--prev-kv");
+                o.range_has_value |= o.count == 1 && word_is(w - 1, "--range");
             }
             o.arguments[o.count++] = w->text;
         }
@@ -466,11 +468,11 @@ static int parse_op(struct parser *p, struct bytes line, void **ret_op)
         range->keys_only = o.keys_only;
         range->count_only = o.count_only;
         op->request_range = range;
-    } else if (o.stray_end && !o.range_meant) {
+    } else if (o.range_has_value || (o.count == 2 && o.prev_kv_has_value && !o.range_meant)) {
         return fail(p,
-                    "--prev-kv takes no value, so this word would end a range; leave it out, or "
-                    "add --range",
-                    o.range.end);
+                    "a switch takes no value here, so the word after it would start or end a "
+                    "range; leave it out, or for a range, put --range before KEY",
+                    line);
     } else {
         struct Api__DeleteRangeRequest *del =
             message_new(p, &api__delete_range_request__descriptor);

@@ -124,7 +124,7 @@ const struct cli_command cli_revert = {
     .group = "Keys and values",
     .name = "revert",
     .refuses_odd_dash = true,
-    .range_advice = "put its end right after KEY",
+    .range_advice = "put the flags after KEY and RANGE_END",
     CLI_WORDS("KEY [RANGE_END]", 1, 2, WORD_TEXT),
     .summary = "roll keys back to an earlier revision",
     .description =
