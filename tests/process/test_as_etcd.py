@@ -286,6 +286,24 @@ def test_an_empty_directory_one_dash_and_peer_port_0_will_do():
         assert "serving clients" in Path(c.dir, "out").read_text() and c[1].log() == ""
 
 
+@pytest.mark.parametrize("scheme", ["unix", "unixs"])
+def test_a_unix_peer_url_will_do_until_the_member_has_peers(scheme):
+    with Cluster(nodes=2) as c:
+        url = f"{scheme}://peer.sock:0"
+        flags = flags_of(c[1]) | {"listen-peer-urls": url, "initial-advertise-peer-urls": url}
+        for change in (
+            ("kv/put", {"key": "YQ=="}),
+            ("cluster/member/add", {"peerURLs": [peer_url(c[2])], "isLearner": True}),
+        ):
+            c[1].spawn([link(c), *words(flags)])
+            c.wait_ready(1)
+            post(c[1], *change)
+            assert c[1].stop() == OK
+        assert re.search(r'peers on 127.0.0.1:\d+"', c[1].log())
+        c[1].spawn([link(c), *words(flags)])
+        assert c[1].wait() == USAGE and "has peers" in c[1].log(), c[1].log()
+
+
 def test_members_with_long_names_meet_at_their_second_listeners_and_serve_on_port_0():
     with Cluster(nodes=2) as c:
         names = {n: n.name.rjust(255, "x") for n in c.nodes.values()}

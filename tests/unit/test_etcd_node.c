@@ -265,7 +265,8 @@ TEST(test_etcd_node_bad_flags_are_refused_with_the_cause)
         {"--listen-client-urls http://a:1", "needs --advertise-client-urls"},
         {"--listen-peer-urls a:1", "needs URLs such as"},
         {"--listen-peer-urls http://a:1/path", "needs URLs such as"},
-        {"--listen-peer-urls unix://a:1", "peers need a host and a port"},
+        {"--listen-peer-urls unix://a:1 --initial-cluster default=http://a:1,b=http://b:1",
+         "peers need a host and a port"},
         {"--listen-peer-urls http://a:1,unix://b:0", "unix sockets only for clients"},
         {"--listen-peer-urls ,", "needs URLs such as"},
         {"--initial-advertise-peer-urls http://a:1,http://b:1", "advertises one peer URL"},
@@ -457,6 +458,23 @@ TEST(test_etcd_node_port_0_is_chosen_for_each_listener_and_advertised)
     assert_false(node.local);
     last_port = UINT16_MAX;
     assert_says(translate("--listen-peer-urls http://a:0"), "cannot find a free port");
+}
+
+TEST(test_etcd_node_unix_peer_url_of_a_lone_member_becomes_a_loopback_port)
+{
+    static const char *const lines[] = {
+        "--listen-peer-urls unix://p:0",
+        "--listen-peer-urls unixs:///tmp/p",
+        "--listen-peer-urls unix://p:0 --initial-advertise-peer-urls unix://p:0",
+        "--listen-peer-urls unix://p:0 --initial-cluster default=unix://p:0,",
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
+        last_port = 100;
+        assert_accepted(translate(lines[i]));
+        assert_string_equal(node.listen_peer, "127.0.0.1:101");
+        assert_int_equal(config->cluster.members[0].peer.port, i < 2 ? 2380 : 101);
+        assert_true(node.local && input.peer_socket);
+    }
 }
 
 TEST(test_etcd_node_only_a_member_for_tests_skips_the_wait)

@@ -156,7 +156,15 @@ static int run_node(struct cli *cli, struct etcd_input *in)
         etcd_input_note(in, "--unsafe-no-fsync: this node does not sync its files, so a crash of "
                             "its machine can lose acknowledged writes");
     }
-    code = prepare_directory(cli, config, &node, folder != dir);
+    const bool has_peers =
+        card.members.members.count > 1 || config->cluster.members_count > 1 || node.join != NULL;
+    if (in->peer_socket && has_peers) {
+        code = cli_fail(cli, CLI_USAGE,
+                        "%s is refused: the member in %s has peers, and they need a host and a "
+                        "port, not a unix socket",
+                        etcd_input_value(in, "listen-peer-urls")->origin, dir);
+    }
+    code = code != CLI_OK ? code : prepare_directory(cli, config, &node, folder != dir);
     code = code != CLI_OK ? code : redirect_log(cli, &node);
     code = code != CLI_OK ? code : cli_serve_etcd(cli, config, &node, in);
     config_free(config);

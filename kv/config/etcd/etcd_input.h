@@ -36,6 +36,7 @@ struct etcd_input {
     uint32_t notes_count;
     const struct etcd_value *refused; /* The flag for which the input was refused, or NULL. */
     bool any_peer_port;               /* etcd_ports_choose has chosen all ports for peers. */
+    bool peer_socket;                 /* --listen-peer-urls was a unix socket. */
 };
 
 /* Reads the arguments after the program's name, and the environment. Both lists end with NULL, and

@@ -55,7 +55,8 @@ static int peer_url_read(struct etcd_translation *t, const struct etcd_value *fr
     if (url.is_path || text[strspn(text, MEMBER_URL_CHARACTERS)] != '\0') {
         return ETCD_FAIL(t, "%s is refused: peers need a host and a port, not '%.80s'%s",
                          from->origin, text,
-                         url.is_path ? "; Synod has unix sockets only for clients" : "");
+                         url.is_path ? "; Synod has unix sockets only for clients and lone members"
+                                     : "");
     }
     *ret_url = (struct peer_url) {.text = text,
                                   .address = arena_strdup(t->in->arena, url.address),

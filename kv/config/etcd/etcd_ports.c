@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/text/url.h"
 #include "consensus/configuration.h"
 #include "kv/config/etcd/etcd_translation.h"
 
@@ -46,8 +47,37 @@ static int replace(struct etcd_input *in, const char *flag, struct ports *ports,
     return OK;
 }
 
+/* If a flag's only element is `prefix` and a unix URL, this puts port 0 on loopback in the place of
+ * that URL, and returns true. */
+static bool replace_socket(struct etcd_input *in, const char *flag, const char *prefix)
+{
+    struct etcd_translation t = {.in = in};
+    struct etcd_value *v = &in->values[etcd_flag_find(bytes_str(flag))];
+    const char *rest = v->text;
+    const char *first = etcd_list_next(&t, &rest);
+    const char *cause;
+    struct url url;
+    if (first == NULL || rest[0] != '\0' || strncmp(first, prefix, strlen(prefix)) != 0) {
+        return false;
+    }
+    if (url_parse(bytes_str(first + strlen(prefix)), &url, &cause) != OK || !url.is_path) {
+        return false;
+    }
+    v->text =
+        text_in(in->arena, "%shttp%s://127.0.0.1:0", prefix, url.security == URL_TLS ? "s" : "");
+    etcd_input_note(in, "%s: a port on 127.0.0.1 takes the place of the unix socket", v->origin);
+    return true;
+}
+
 int etcd_ports_choose(struct etcd_input *in, uint16_t (*reserve)(void))
 {
+    const char *own = text_in(in->arena, "%s=", etcd_input_value(in, "name")->text);
+    const char *members = etcd_input_value(in, "initial-cluster")->text;
+    if (strchr(members, '=') == strrchr(members, '=')) { /* It lists at most one member. */
+        replace_socket(in, "initial-cluster", own);
+        replace_socket(in, "initial-advertise-peer-urls", "");
+        in->peer_socket = replace_socket(in, "listen-peer-urls", "");
+    }
     struct ports peers = {.reserve = reserve};
     struct ports clients = peers;
     struct ports others = peers;
@@ -57,7 +87,6 @@ int etcd_ports_choose(struct etcd_input *in, uint16_t (*reserve)(void))
     err = err != OK ? err : replace(in, "listen-metrics-urls", &others, "");
     in->any_peer_port = !peers.fixed;
     peers.reserve = clients.reserve = NULL;
-    const char *own = text_in(in->arena, "%s=", etcd_input_value(in, "name")->text);
     err = err != OK ? err : replace(in, "advertise-client-urls", &clients, "");
     err = err != OK ? err : replace(in, "initial-advertise-peer-urls", &peers, "");
     return err != OK ? err : replace(in, "initial-cluster", &peers, own);

@@ -4,6 +4,10 @@
  * A listener gets a free port. A URL that this member advertises gets the port of its first
  * listener of that kind. Other members' URLs and all mistakes are left for etcd_node_make to
  * refuse.
+ *
+ * Test launchers give a lone member a unix socket for peers, so that they need no free port. Such a
+ * URL counts as port 0 on 127.0.0.1, unless --initial-cluster lists other members. The caller must
+ * refuse in->peer_socket if the member's data shows that it has peers.
  */
 #ifndef SYNOD_KV_CONFIG_ETCD_ETCD_PORTS_H
 #define SYNOD_KV_CONFIG_ETCD_ETCD_PORTS_H
