@@ -113,6 +113,7 @@ def test_pod_in_a_copied_namespace_idles(sandbox, name, cloned):
         sandbox.starts(render(), name, "prod")
     log = sandbox.idles(render(), name, "staging")
     assert f"it is a copy: it belongs to {PRODUCTION}" in log and "backup of the original, and restore" in log
+    assert "wrong namespace" in log and "'helm template --namespace staging'" in log
     assert ".staging.svc:" in render().variables(name, "staging")["SYNOD_ENDPOINTS"]
 
 
@@ -121,6 +122,7 @@ def test_job_in_a_copied_namespace_fails_before_any_call(sandbox, name):
     original, copy = (sandbox.run(render(), name, namespace) for namespace in ("prod", "staging"))
     assert original.returncode == 0 and "called" in original.stdout + original.stderr
     assert copy.returncode == 1 and "is a copy" in copy.stderr and "called" not in copy.stdout + copy.stderr
+    assert "'helm template --namespace staging'" in copy.stderr
 
 
 def test_stop_hook_in_a_copied_namespace_does_nothing(sandbox):
@@ -135,7 +137,7 @@ def test_stop_hook_in_a_copied_namespace_does_nothing(sandbox):
 def test_cloned_volume_starts_only_under_its_own_names(sandbox, name, release, namespace):
     sandbox.starts(render(), name, "prod")
     log = sandbox.idles(render(release, namespace), name, namespace)
-    assert f"its volume is a copy: it belongs to {PRODUCTION}" in log
+    assert f"its volume is a copy: it belongs to {PRODUCTION}" in log and "first install" not in log
     sandbox.starts(render(), name, "prod")
 
 

@@ -16,6 +16,13 @@ explain_copy() {
     "If the original is gone, see 'Copies of a cluster' in docs/guide/kubernetes.md." >&2
 }
 
+# A pod cannot tell a copy of its namespace from a first install that was rendered for another one.
+explain_other_namespace() {
+  echo "If this is a first install, it was rendered for the wrong namespace: delete what you have applied in '$NAMESPACE'," \
+    "and apply the output of 'helm template --namespace $NAMESPACE'. Otherwise:" >&2
+  explain_copy it "$ORIGIN"
+}
+
 # Keeps the container up and unready until it is stopped, so that its files can be copied.
 idle() {
   trap 'exit 0' TERM INT
@@ -27,7 +34,7 @@ idle() {
 # Ends a job or a hook whose pod is a copy.
 exit_if_copy() {
   if pod_is_copy; then
-    explain_copy it "$ORIGIN"
+    explain_other_namespace
     exit 1
   fi
 }
@@ -43,7 +50,7 @@ exists() {
 # Returns only if neither the pod nor its volume is a copy. A volume without an origin gets one.
 idle_if_copy() {
   if pod_is_copy; then
-    explain_copy it "$ORIGIN"
+    explain_other_namespace
     idle
   fi
   origin_file=/var/lib/synod/origin
