@@ -94,6 +94,22 @@ static int try_bind(const struct sockaddr_storage *address)
     return number;
 }
 
+bool address_is_wildcard(const char *host)
+{
+    return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+}
+
+struct address_text address_as_local(const char *text)
+{
+    struct address_text result;
+    uint16_t port;
+    if (address_split(text, &result, &port) == OK && address_is_wildcard(result.text)) {
+        return address_text("127.0.0.1", port);
+    }
+    (void) snprintf(result.text, sizeof result.text, "%s", text); /* A longer text is no address. */
+    return result;
+}
+
 int address_try(const char *host, uint16_t port)
 {
     struct sockaddr_storage address;

@@ -43,6 +43,13 @@ MUST_USE int address_parse(const char *host, uint16_t port, struct sockaddr_stor
 /* Whether only this machine can reach the numeric host. False for a name. */
 bool address_is_loopback(const char *host);
 
+/* Whether a listener on this host takes the connections to all addresses of the machine. */
+bool address_is_wildcard(const char *host);
+
+/* Returns where a client on this machine reaches a listener at HOST:PORT, so a wildcard becomes
+ * 127.0.0.1. Our listeners on "::" also accept IPv4. Any other text stays as it is. */
+struct address_text address_as_local(const char *text);
+
 /* Tries whether a listener could take this numeric address now. Gives 0, or the errno. */
 int address_try(const char *host, uint16_t port);
 

@@ -57,11 +57,6 @@ static struct socket_end read_end(const char *text)
     return end;
 }
 
-static bool is_wildcard(const char *host)
-{
-    return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
-}
-
 /* Returns whether the row shows a listener at the address. A connection there goes into `holder`.
  */
 static bool read_row(char *row, const char *host, uint16_t port, struct port_holder *holder)
@@ -74,8 +69,8 @@ static bool read_row(char *row, const char *host, uint16_t port, struct port_hol
         }
     }
     const struct socket_end local = read_end(columns[COLUMN_LOCAL]);
-    if (local.port != port ||
-        (strcmp(local.host, host) != 0 && !is_wildcard(local.host) && !is_wildcard(host))) {
+    if (local.port != port || (strcmp(local.host, host) != 0 && !address_is_wildcard(local.host) &&
+                               !address_is_wildcard(host))) {
         return false;
     }
     const struct socket_end remote = read_end(columns[COLUMN_REMOTE]);

@@ -332,6 +332,8 @@ int cli_status_exit(const struct cli_node_status *rows, uint32_t count);
 
 /* The part of an endpoint behind its scheme, if it has one. */
 const char *cli_without_scheme(const char *endpoint);
+/* Whether two endpoints have one address. Schemes do not count, and a wildcard is 127.0.0.1. */
+bool cli_same_address(const char *first, const char *second);
 /* Whether the node that knows this hears the member, and has it at this endpoint. */
 bool cli_hears_at(const struct Api__ConfigurationResponse *known, uint64_t member,
                   const char *endpoint);

@@ -16,6 +16,12 @@ const char *cli_without_scheme(const char *endpoint)
     return mark == NULL ? endpoint : mark + 3;
 }
 
+bool cli_same_address(const char *first, const char *second)
+{
+    return strcmp(address_as_local(cli_without_scheme(first)).text,
+                  address_as_local(cli_without_scheme(second)).text) == 0;
+}
+
 const char *cli_member_endpoint(struct cli *cli, const Api__ConfigurationMember *m,
                                 const char *like)
 {
@@ -39,7 +45,7 @@ bool cli_hears_at(const Api__ConfigurationResponse *known, uint64_t member, cons
                         strchr(at, ':')); /* a port fits */
     }
     return m != NULL && why_hears(m) &&
-           (strcmp(m->client, at) == 0 || strcmp(m->client, loopback) == 0);
+           (cli_same_address(m->client, at) || cli_same_address(m->client, loopback));
 }
 
 bool cli_trusts(const struct cli *cli, const struct cli_node_status *rows, uint32_t given,
@@ -48,11 +54,9 @@ bool cli_trusts(const struct cli *cli, const struct cli_node_status *rows, uint3
     bool trusted = cli->login.user[0] == '\0' || client_speaks_tls(&cli->tls, endpoint);
     for (uint32_t i = 0; i < given; i++) {
         const Api__ConfigurationResponse *known = rows[i].known;
-        trusted =
-            trusted ||
-            strcmp(cli_without_scheme(cli->endpoints[i]), cli_without_scheme(endpoint)) == 0 ||
-            (known != NULL && cli_hears_at(known, known->node, cli->endpoints[i]) &&
-             cli_hears_at(known, member, endpoint));
+        trusted = trusted || cli_same_address(cli->endpoints[i], endpoint) ||
+                  (known != NULL && cli_hears_at(known, known->node, cli->endpoints[i]) &&
+                   cli_hears_at(known, member, endpoint));
     }
     return trusted;
 }

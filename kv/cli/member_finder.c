@@ -22,11 +22,6 @@ static bool is_member(const struct cli_node_status *row, struct sought_member m)
     return is_of_cluster(row, m) && row->status->header->member_id == m.id;
 }
 
-static bool has_address(const char *endpoint, struct sought_member m)
-{
-    return strcmp(cli_without_scheme(endpoint), cli_without_scheme(m.address)) == 0;
-}
-
 static struct cli_node_status answered_by(struct cli *cli, uint64_t other)
 {
     return (struct cli_node_status) {
@@ -62,7 +57,7 @@ struct found_member member_finder_find(struct cli *cli, const struct cli_node_st
                                   .error = "its client address is unknown; " LIST_IT}};
     uint32_t best = ADVERTISED;
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
-        const bool advertised = has_address(cli->endpoints[i], m);
+        const bool advertised = cli_same_address(cli->endpoints[i], m.address);
         uint32_t rank = advertised ? ADVERTISED : 0;
         if (is_member(&rows[i], m)) {
             const bool preferred = m.shares_address ? !advertised : advertised;
@@ -102,7 +97,8 @@ static bool take_row(struct cli *cli, struct cli_node_status *rows, struct sough
     }
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         const bool is_free = rows[i].missing == 0 || rows[i].missing == m.id;
-        if (is_free && has_address(cli->endpoints[i], m) && !is_of_cluster(&rows[i], m)) {
+        if (is_free && cli_same_address(cli->endpoints[i], m.address) &&
+            !is_of_cluster(&rows[i], m)) {
             rows[i].missing = m.id;
             return true;
         }

@@ -5,7 +5,7 @@ import pytest
 
 from console import blocks, machine, runner
 
-START, BREAK, WATCH, LOSE, REPLACE = blocks("docs/guide/local-cluster.md")
+START, BREAK, WATCH, LOSE, REPLACE, BRIDGE, SECURE = blocks("docs/guide/local-cluster.md")
 SHELL = ("unshare", "--map-root-user", "--net", "sh", "-c", "ip link set lo up && exec bash")
 
 
@@ -48,3 +48,12 @@ def test_the_first_steps_of_a_user_of_etcd(run):
     run(blocks("docs/guide/etcd.md")[0])
     run("you$ synod snapshot save --format etcd etcd.db\n")
     run(blocks("docs/guide/moving-from-etcd.md")[0])
+
+
+@pytest.mark.parametrize("host", ["172.17.0.1", "0.0.0.0"])
+def test_a_local_cluster_serves_containers(run, host):
+    run("you$ ip address add 172.17.0.1/32 dev lo\n")
+    run(BRIDGE.replace("172.17.0.1", host))
+    run(SECURE)
+    files = "--cacert ca.crt --cert user-root.crt --key user-root.key"
+    run(f"you$ (cd synod-data/certs && synod get greeting --raw --endpoints https://172.17.0.1:2379 {files})\nhello\n")

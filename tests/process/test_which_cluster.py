@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from local_shell import BIN, Shell, shell_in
-from synod_cluster import LOCAL, OK, PATIENCE, PORT_IN_USE, ROOT, UNREACHABLE, USAGE, wait_for
+from synod_cluster import LOCAL, OK, PATIENCE, PORT_IN_USE, REFUSED, ROOT, UNREACHABLE, USAGE, wait_for
 
 
 @pytest.fixture
@@ -122,3 +122,40 @@ def test_cluster_up_greets_briefly_and_outlasts_a_kill_of_all_nodes(sh: Shell, r
         up.send_signal(signal.SIGINT)
     assert up.wait(PATIENCE) == OK
     assert "no node of synod-data is running" in sh("synod cluster down")
+
+
+def start_with_clients_on(sh: Shell, host: str) -> None:
+    sh("ip address add 172.17.0.1/32 dev lo; synod cluster up -d; synod put k v --timeout 1m; synod cluster down")
+    sh(f"""sed -i 's/client: "127.0.0.1/client: "{host}/' synod-data/cluster.yaml; synod cluster up -d""")
+
+
+@pytest.mark.parametrize("host", ["0.0.0.0", pytest.param("[::]", marks=pytest.mark.needs("/proc/net/if_inet6"))])
+def test_a_cluster_on_all_addresses_owns_the_default_endpoint(sh: Shell, host: str) -> None:
+    start_with_clients_on(sh, host)
+    assert "http://127.0.0.1:2379/" in sh("synod cluster up -d")
+    for endpoint in "n2", f"'{host}:22379' --dir synod-data", "localhost:22379 --dir synod-data":
+        assert sh(f"synod get k --raw --timeout 1m --endpoints {endpoint}") == "v"
+    sh("echo secret | synod user add root --timeout 1m; synod auth enable --timeout 1m")
+    login = "--user root:secret --timeout 1m"
+    assert "3 of 3 members agree" in sh(f"synod hash --endpoints 127.0.0.1:2379 {login}")
+    sh("synod cluster stop n1")
+    assert sh(f"synod get k --raw {login}") == "v"
+    assert sh("synod status || true").count(":2379 ") == 1
+
+
+@pytest.mark.needs("curl")
+@pytest.mark.parametrize("host", ["172.17.0.1", "0.0.0.0"])
+def test_beyond_loopback_only_the_command_line_sets_faults(sh: Shell, host: str) -> None:
+    start_with_clients_on(sh, host)
+    sh("synod cluster isolate n3; ! synod put k w --dir synod-data --endpoints n3 --timeout 300ms")
+    sh("synod cluster heal; synod put k w --dir synod-data --endpoints n3 --timeout 1m")
+    curl = "curl -s --noproxy '*' 172.17.0.1:2379/v3/live"
+    assert "takes_faults" not in json.loads(sh(f"{curl}/look -d {{}}"))
+    assert "non-loopback" in sh(f"""{curl}/process -d '{{"action": "PAUSE", "members": [2]}}'""")
+    assert "on loopback" in sh("synod cluster trace --dir synod-data -- true", REFUSED)
+    for client, is_local in ("172.17.0.1:42379", True), ("172.17.0.9:42379", False):
+        said = sh(f"synod member add --learner --peer 127.0.0.1:42380 --client {client} --dir synod-data --timeout 1m")
+        assert ("--local-cluster" in said) == is_local
+        sh(f"synod member remove {re.findall(r'member ([0-9]+)', said)[0]} --dir synod-data --timeout 1m")
+    if host != "0.0.0.0":
+        sh("synod get k", UNREACHABLE)

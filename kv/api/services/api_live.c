@@ -114,6 +114,7 @@ static void add_faults(struct api *a, Api__NodeView *view)
     const struct fault_list *list = o->faults == NULL ? NULL : o->faults(o->ctx);
     if (list != NULL) {
         view->takes_faults = view->processes;
+        view->obeys_faults = true;
         view->faults = arena_alloc(api_arena(a), FAULTS_MAX * sizeof *view->faults);
         for (; view->n_faults < list->count; view->n_faults++) {
             view->faults[view->n_faults] = PB_TEXT(list->at[view->n_faults].text);

@@ -103,6 +103,10 @@ const char *cluster_last_engine(const struct cluster *c);
  * or empty without TLS. It stays if the cluster's file names its own certificates. */
 const char *cluster_choose_tls(struct cluster *c, struct tls_files *tls);
 
+/* Returns the endpoint at which a client on this machine reaches the member. */
+const char *cluster_endpoint(const struct cluster *c, const char *scheme,
+                             const struct config_member *m);
+
 /* Returns how many nodes run. */
 uint32_t cluster_running(const struct cluster *c);
 

@@ -282,6 +282,13 @@ const char *cluster_choose_tls(struct cluster *c, struct tls_files *tls)
     return "https://";
 }
 
+const char *cluster_endpoint(const struct cluster *c, const char *scheme,
+                             const struct config_member *m)
+{
+    const struct address_text address = address_text(m->client.host, m->client.port);
+    return text_in(c->arena, "%s%s", scheme, address_as_local(address.text).text);
+}
+
 uint32_t cluster_running(const struct cluster *c)
 {
     const char *names[NODES_MAX];

@@ -176,7 +176,7 @@ int cluster_use_endpoints(struct cluster *c)
     }
     const char *scheme = cluster_choose_tls(c, &cli->tls);
     for (uint32_t i = 0; i < count; i++) {
-        cli->endpoints[i] = cli_address(cli, scheme, &c->config->cluster.members[i].client);
+        cli->endpoints[i] = cluster_endpoint(c, scheme, &c->config->cluster.members[i]);
     }
     cli->endpoints_count = count;
     cli_aim(cli);

@@ -15,10 +15,10 @@ struct local_join local_join_of(struct cli *cli, const Api__ConfigurationMember 
 {
     struct address_text host;
     uint16_t port;
-    const bool loopback = address_split(m->client, &host, &port) == OK &&
-                          (address_is_loopback(host.text) || strcmp(host.text, "localhost") == 0);
+    const bool here = address_split(m->client, &host, &port) == OK &&
+                      (address_try(host.text, 0) == 0 || strcmp(host.text, "localhost") == 0);
     const char *path = local_nodes_owner(&cli->arena, cli->endpoints, cli->endpoints_count);
-    if (path == NULL || !loopback || m->name[0] == '\0') {
+    if (path == NULL || !here || m->name[0] == '\0') {
         return (struct local_join) {0};
     }
     const struct shell_word dir = shell_word(path);

@@ -11,7 +11,8 @@ struct local_join {
     const char *steps; /* the instructions that precede the command */
 };
 
-/* Both texts are NULL unless the endpoints are a local cluster's, and the member is on loopback. */
+/* Both texts are NULL unless the endpoints are a local cluster's, and the member has an address of
+ * this machine. */
 struct local_join local_join_of(struct cli *cli, const struct Api__ConfigurationMember *m);
 
 #endif

@@ -8,6 +8,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -67,7 +68,7 @@ static bool read_node(struct arena *a, const char *process, struct local_node *r
         return false;
     }
     ret_node->dir = arena_strdup(a, real);
-    ret_node->endpoint = arena_strdup(a, endpoint);
+    ret_node->endpoint = arena_strdup(a, address_as_local(endpoint).text);
     return true;
 }
 
@@ -99,7 +100,7 @@ bool local_nodes_list_default(struct arena *a, const char *dir)
     }
     for (uint32_t i = 0; i < config->cluster.members_count && !found; i++) {
         const struct config_address *at = &config->cluster.members[i].client;
-        found = strcmp(address_text(at->host, at->port).text, ENDPOINT_DEFAULT) == 0;
+        found = local_nodes_same(ENDPOINT_DEFAULT, address_text(at->host, at->port).text);
     }
     config_free(config);
     return found;
@@ -130,12 +131,16 @@ bool local_nodes_same(const char *endpoint, const char *address)
 {
     const char *mark = strstr(endpoint, "://");
     const size_t size = strlen("localhost:");
+    struct address_text typed;
     endpoint = mark != NULL ? mark + strlen("://") : endpoint;
-    if (strncmp(endpoint, "localhost:", size) == 0 && strncmp(address, "127.0.0.1:", size) == 0) {
-        endpoint += size;
-        address += size;
+    (void) snprintf(typed.text, sizeof typed.text, "%.*s", (int) strcspn(endpoint, "/"), endpoint);
+    const struct address_text first = address_as_local(typed.text);
+    const struct address_text second = address_as_local(address);
+    if (strncmp(first.text, "localhost:", size) == 0 &&
+        strncmp(second.text, "127.0.0.1:", size) == 0) {
+        return strcmp(first.text + size, second.text + size) == 0;
     }
-    return bytes_equal(bytes_of(endpoint, strcspn(endpoint, "/")), bytes_str(address));
+    return strcmp(first.text, second.text) == 0;
 }
 
 const char *local_nodes_owner(struct arena *a, const char *const *endpoints, uint32_t count)

@@ -2,7 +2,8 @@
  * local_nodes.h - finds the local cluster that owns an endpoint.
  *
  * The nodes are found by their command lines in /proc, so nothing is stored that could go stale.
- * Only this user's processes in this network namespace count.
+ * Only this user's processes in this network namespace count. A node that listens on all addresses
+ * counts as one on 127.0.0.1.
  */
 #ifndef SYNOD_KV_CLI_CLUSTER_LOCAL_NODES_H
 #define SYNOD_KV_CLI_CLUSTER_LOCAL_NODES_H

@@ -131,8 +131,7 @@ static int choose_nodes(const struct cluster *c, const char *scheme, const char 
         }
         const int64_t pid = cluster_pid(c, m->name);
         if (pid > 0) {
-            endpoints[(*count)++] = text_in(c->arena, "%s%s", scheme,
-                                            address_text(m->client.host, m->client.port).text);
+            endpoints[(*count)++] = cluster_endpoint(c, scheme, m);
         } else if (pid == CLUSTER_PID_UNKNOWN && check_access(c, error) != OK) {
             return ERR_IO;
         } else if (pid < 0) {

@@ -87,7 +87,7 @@ static enum reach reach_of(struct review *r, const char *who, const struct confi
         return REACH_UNKNOWN;
     }
     ERR_IGNORE(uv_ip_name((const struct sockaddr *) &found.at[0], host, sizeof host)); /* it fits */
-    if (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0) {
+    if (address_is_wildcard(host)) {
         return REACH_WILDCARD;
     }
     return address_is_loopback(host) ? REACH_LOOPBACK : REACH_NETWORK;

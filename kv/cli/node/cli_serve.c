@@ -112,8 +112,7 @@ static int read_join(struct cli *cli, const struct cli_args *args, struct serve 
             return cli_fail(cli, CLI_USAGE, "--%s must be HOST:PORT, not '%.80s'",
                             serve_flags[i].name, v[i].text);
         }
-        if (v[i].set && i <= SERVE_CLIENT && !v[SERVE_JOIN].set &&
-            (strcmp(host.text, "0.0.0.0") == 0 || strcmp(host.text, "::") == 0)) {
+        if (v[i].set && i <= SERVE_CLIENT && !v[SERVE_JOIN].set && address_is_wildcard(host.text)) {
             return cli_fail(cli, CLI_USAGE,
                             "others would connect to --%s, so it must name this machine; to listen "
                             "on all addresses, give --listen-%s %.80s",
