@@ -159,3 +159,16 @@ def test_beyond_loopback_only_the_command_line_sets_faults(sh: Shell, host: str)
         sh(f"synod member remove {re.findall(r'member ([0-9]+)', said)[0]} --dir synod-data --timeout 1m")
     if host != "0.0.0.0":
         sh("synod get k", UNREACHABLE)
+
+
+def test_cluster_up_names_the_nodes_of_another_version(sh: Shell) -> None:
+    version = sh("synod version").split()[1].encode()
+    other = b"0" * len(version)
+    older = sh.home / "synod"
+    older.write_bytes((BIN / "synod").read_bytes().replace(version + b"\0", other + b"\0"))
+    older.chmod(0o755)
+    sh("./synod cluster up -d -n 1 --dir 'a b'")
+    said = sh("synod cluster up -d --dir 'a b'")
+    assert f"n1 runs synod {other.decode()}, but this program is {version.decode()}" in said
+    sh(said.split("with this program: ")[1].splitlines()[0])
+    assert "this program" not in sh("synod cluster up -d --dir 'a b'")

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/text/shell.h"
+#include "base/version.h"
 #include "kv/cli/cluster/cluster.h"
 #include "kv/cli/node/cli_review.h"
 #include "proto/configuration.pb-c.h"
@@ -61,6 +62,25 @@ static void print_stores(const struct cluster *c, const struct cli_node_status *
         } else if (strcmp(text, first) != 0) {
             cli_print(c->cli, "Stores of %s: %s\n", name, text);
         }
+    }
+}
+
+/* Nodes that were already running keep the program that started them. */
+static void note_other_versions(const struct cluster *c, const struct cli_node_status *rows)
+{
+    struct cli *cli = c->cli;
+    bool restart_helps = false;
+    for (uint32_t i = 0; i < cli->endpoints_count; i++) {
+        const Api__StatusResponse *status = rows[i].status;
+        if (rows[i].outcome == CLIENT_OK && strcmp(status->synod_version, SYNOD_VERSION) != 0) {
+            cli_note("note: %s runs synod %.20s, but this program is " SYNOD_VERSION,
+                     c->config->cluster.members[i].name, status->synod_version);
+            restart_helps = status->synod_format <= FORMAT_NEWEST;
+        }
+    }
+    if (restart_helps) {
+        cli_note("To restart the nodes with this program: %s cluster restart%s",
+                 quote(cli, cli->env->name), cluster_dir_flag(c));
     }
 }
 
@@ -170,5 +190,6 @@ int cluster_welcome(const struct cluster *c, uint32_t running)
     cli_print(cli, "The live page, for a browser: %s%s/\n",
               strstr(cli->endpoints[0], "://") == NULL ? "http://" : "", cli->endpoints[0]);
     print_commands(c, c->engine != NULL && strcmp(c->engine, engine) != 0 ? c->engine : NULL);
+    note_other_versions(c, rows);
     return code;
 }
