@@ -11,7 +11,7 @@ import threading
 import time
 from pathlib import Path
 
-from synod_cluster import OK, REFUSED, SYNOD, Cluster, Skip, free_ports, synod, wait_for
+from synod_cluster import LOCAL, OK, REFUSED, SYNOD, Cluster, Skip, free_ports, synod, wait_for
 
 QUIET = {"limits": {"quota_bytes": "1MiB"}, "timing": {"election_ms": "1s"}}  # on any disk, under any load
 
@@ -198,3 +198,24 @@ def test_tls_and_users_need_no_flags_but_the_nodes_own():
         check(c, OK, soon, "1 of 1 nodes answer", "0 problems, 1 warning", flags=["--tls-dir", certs])
         check(c, OK, soon, "1 of 1 nodes answer", env=files)
         check(c, REFUSED, "problem: n1: it is running but cannot be queried: it speaks TLS")
+
+
+def test_a_file_without_members(tmp_path):
+    file = tmp_path / "settings.yaml"
+    with Cluster(nodes=1) as c:
+        def says(text, code, *flags):
+            file.write_text(text)
+            result = synod("serve", "--config", file, "--check", "--client", c[1].endpoint, *flags)
+            assert result.returncode == code, result
+            return (result.stderr + result.stdout).decode()
+
+        assert "lists no members" in says("limits.history_keep_ms: 24h", OK)
+        assert "lists no members" in says("{}", OK, "--join", "127.0.0.1:1", "--name", "n4", "--peer", "127.0.0.1:2")
+        assert "members is missing" in says("{}", LOCAL, "--node", "1")
+        assert "storage.log is memory" in says("storage.log: memory", REFUSED)
+        assert "nonsense" in says("limits.nonsense: 1", LOCAL)
+        assert "missing.crt" in says("tls: {cert: missing.crt, key: missing.key}", LOCAL)
+        c.start()
+        assert "warning: " + c[1].endpoint + ": the running node is in the cluster 'test'" in says("{}", OK)
+        assert "in the cluster, but" not in says("cluster.name: test", OK, "--name", "other")
+        assert "limits.sessions_max is" in says("{cluster.name: test, limits.sessions_max: 777}", REFUSED)

@@ -48,7 +48,8 @@ static int review_files(struct review *r, const struct config_member *m,
         *(peers ? &expiry.peer_ca_s : &expiry.ca_s) = tls_context_ca_expiry_s(context);
         review_expiry(r, m->name, &expiry);
     }
-    if (err == OK && !tls_context_covers(context, host)) { /* clients may use another */
+    /* Clients may use another address, and a file without members names none. */
+    if (err == OK && !r->config->alone && !tls_context_covers(context, host)) {
         findings_add(&r->findings, peers ? FINDING_PROBLEM : FINDING_WARNING, m->name,
                      "%s is not valid for %s, its %s address; add it (--hosts in 'synod help "
                      "cert')",

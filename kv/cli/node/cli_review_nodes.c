@@ -80,24 +80,31 @@ static void describe(struct cli *cli, uint32_t i, struct node *n)
     }
 }
 
+/* A file without members does not say where its node runs, so another server may be there. */
+static enum severity severity_of_stranger(const struct config *c)
+{
+    return c->alone ? FINDING_WARNING : FINDING_PROBLEM;
+}
+
 /* Says what is wrong with an endpoint at which no Synod node answers. Silence is only
  * worth a word if the node is `missed`: others run. */
 static void review_stranger(struct review *r, const struct node *n, const char *endpoint,
                             bool missed)
 {
     const struct cli_node_status *row = n->row;
+    const enum severity severity = severity_of_stranger(r->config);
     if (row->failure == CLIENT_FAILURE_TLS) {
         findings_add(
-            &r->findings, FINDING_PROBLEM, n->name,
+            &r->findings, severity, n->name,
             "it is running but cannot be queried: %s (this command takes its files from --tls-dir, "
             "or from SYNOD_CACERT, SYNOD_CERT and SYNOD_KEY)",
             row->error);
     } else if (row->status != NULL && row->status->synod_engine[0] == '\0') {
-        findings_add(&r->findings, FINDING_PROBLEM, n->name,
+        findings_add(&r->findings, severity, n->name,
                      "etcd %.20s is using %s; stop it, or choose another port",
                      row->status->version, endpoint);
     } else if (row->outcome == CLIENT_REFUSED || row->failure == CLIENT_FAILURE_NOT_GRPC) {
-        findings_add(&r->findings, FINDING_PROBLEM, n->name,
+        findings_add(&r->findings, severity, n->name,
                      "another program is using %s: %s; stop it, or choose another port", endpoint,
                      row->error);
     } else if (missed) {
@@ -116,7 +123,7 @@ static void identify(struct survey *s, uint32_t i)
     const char *endpoint = r->cli->endpoints[i];
     struct cli_node_status *row = &s->rows[i];
     struct node *n = &s->nodes[i];
-    bool listed = i < c->cluster.members_count;
+    bool listed = i < c->cluster.members_count && !c->alone;
     *n = (struct node){.name = listed ? c->cluster.members[i].name : endpoint, .row = row};
     if (row->known == NULL) {
         return;
@@ -129,7 +136,7 @@ static void identify(struct survey *s, uint32_t i)
             "it responds but does not describe itself, so nothing is compared; upgrade it");
     } else if (strcmp(n->is->cluster, c->cluster.name) != 0) {
         findings_add(
-            &r->findings, FINDING_PROBLEM, n->name,
+            &r->findings, severity_of_stranger(c), n->name,
             "the running node is in the cluster '%.64s', not in '%s'; correct the address or "
             "cluster.name",
             n->is->cluster, c->cluster.name);
@@ -366,7 +373,9 @@ static void review_health(struct review *r, const struct node *n)
 static void compare(struct survey *s, const struct node *n)
 {
     review_health(s->review, n);
-    compare_members(s, n);
+    if (!s->config->alone) {
+        compare_members(s, n);
+    }
     compare_settings(s, n);
     compare_version(s->review, n);
     for (const struct node *other = s->nodes; other < s->nodes + s->count; other++) {

@@ -436,6 +436,22 @@ static int load_unlisted(struct cli *cli, struct cli_args *args, struct serve *s
     return load_alone(cli, args, s) == OK ? CLI_OK : cli_fail_error(cli, CLI_LOCAL);
 }
 
+/* A file without members is checked for the one-node store that it would start. */
+static int load_alone_for_check(struct cli *cli, struct cli_args *args, struct serve *s)
+{
+    struct cli_value *dir = &args->values[SERVE_DATA_DIR];
+    if (!dir->set && strcmp(s->config->node.data_dir, DEFAULT_DATA_DIR) == 0) {
+        *dir = (struct cli_value){.set = true, .text = CLUSTER_DIR_DEFAULT};
+    }
+    if (load_alone(cli, args, s) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    cli_note("note: %s lists no members, so it is checked as the settings of a one-node store "
+             "at %s",
+             s->config->file, cli_address(cli, "", &s->config->self->client));
+    return CLI_OK;
+}
+
 int serve_load(struct cli *cli, struct cli_args *args, struct serve *s)
 {
     struct cli_value *v = args->values;
@@ -455,9 +471,12 @@ int serve_load(struct cli *cli, struct cli_args *args, struct serve *s)
     }
     const bool used = dir != NULL && cli_has_member_file(dir);
     const bool joined = !v[SERVE_CHECK].set && (used || v[SERVE_JOIN].set);
-    const bool listed = !joined && (v[SERVE_CHECK].set || v[SERVE_NODE].set);
+    const bool listed = !joined && v[SERVE_NODE].set;
     if ((listed ? config_load : config_load_joined)(path, &s->config, &cli->error) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
+    }
+    if (v[SERVE_CHECK].set && s->config->cluster.members_count == 0) {
+        return load_alone_for_check(cli, args, s);
     }
     if (v[SERVE_JOIN].set) {
         return CLI_OK;
