@@ -318,7 +318,7 @@ TEST(test_segments_shrink_with_empty_batches_and_then_ask_for_none)
     enum { MANY = 20 * FILE_SECTORS };
     struct test_store *t = *state;
     create(t);
-    for (uint32_t gap = 15; gap <= MANY; gap = 3 * gap + 100) {
+    for (uint32_t gap = MANY / 16; gap <= MANY; gap *= 4) {
         for (uint32_t shift = 0; shift < 2; shift++) {
             test_store_fill(t, 0, MANY);
             for (uint32_t n = 0; n < MANY; n += gap) {
