@@ -53,6 +53,8 @@ struct host;
 /*
  * Starts a node from all bytes of its journal (borrowed; none at the very first start), and stores
  * one record. It drops a last record that is not whole, because a crash may have torn it.
+ * Read those bytes from the disk: sync the file, and drop its cache with posix_fadvise. After a
+ * failed write, Linux keeps the lost bytes in its cache.
  * Errors: ERR_INVALID (options), ERR_MISMATCH (the journal is of another node, engine, cluster or
  * format), ERR_CORRUPT (it is damaged, or no journal), ERR_STALE and ERR_IO (as host_run).
  */

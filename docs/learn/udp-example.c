@@ -79,16 +79,16 @@ int main(int argc, char **argv)
              *arg);
         nodes[++o.nodes] = (struct sockaddr_in){AF_INET, htons(port), a, {0}};
     }
-
     udp = socket(AF_INET, SOCK_DGRAM, 0);
     NEED(bind(udp, (void *) &nodes[o.self], sizeof *nodes) == 0, "%s: %m", argv[3 + o.self]);
     int dir = open(argv[2], O_DIRECTORY);
     journal = dir < 0 ? dir : openat(dir, "journal", O_RDWR | O_CREAT | O_APPEND, 0600);
     NEED(journal >= 0 && fsync(dir) == 0, "%s: %m", argv[2]); /* its name must be durable, too */
+    /* After a failed write, the cache may hold bytes that the disk lacks. So read the disk. */
+    NEED(fsync(journal) == 0 && posix_fadvise(journal, 0, 0, POSIX_FADV_DONTNEED) == 0, "%m");
     size_t size = (size_t) lseek(journal, 0, SEEK_END);
     void *old = mmap(NULL, size + 1, PROT_READ, MAP_PRIVATE, journal, 0); /* mmap refuses 0 */
     NEED(old != MAP_FAILED && hcreate(2 * WORDS_MAX) != 0, "%m");
-
     struct host *host;
     int wait_ms, rc = host_new(&o, bytes_of(old, size), &host);
     while (rc == OK && (rc = host_run(host, now_us(), &wait_ms)) == OK) {

@@ -29,8 +29,11 @@ STATIC = "-static $(pkg-config --static --cflags --libs synod-consensus)"
 IP = "127.0.0.2"  # free_ports holds the UDP ports of 127.0.0.1
 
 # Linked into the example. It loses and repeats datagrams. It also does what kill -9 cannot: it
-# notices a datagram that leaves while a write is not synced. The last line meets a name of ours.
+# notices a datagram that leaves while a write is not synced, and a journal that is read from the cache.
+# The last line meets a name of ours.
 WEATHER = """
+#define _GNU_SOURCE
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/types.h>
 static int dirty;
@@ -44,6 +47,13 @@ ssize_t __wrap_sendto(int fd, const void *p, size_t n, int flags, const void *to
     for (int i = 1 + (rand() % 10 == 0) - (rand() % 20 == 0); i > 0; i--)
         __real_sendto(fd, p, n, flags, to, size);
     return (ssize_t) n;
+}
+static int uncached = -1;
+void *__real_mmap(void *, size_t, int, int, int, off_t);
+int __wrap_posix_fadvise(int fd, off_t at, off_t n, int how) { uncached = !at && !n && how == POSIX_FADV_DONTNEED ? fd : -1; return 0; }
+void *__wrap_mmap(void *p, size_t n, int prot, int flags, int fd, off_t at) {
+    if (fd >= 0 && fd != uncached) abort();
+    return __real_mmap(p, n, prot, flags, fd, at);
 }
 void xcalloc(void) { abort(); } void buf_append(void) { abort(); } void crc32c(void) { abort(); }
 """
@@ -172,7 +182,7 @@ def test_the_example_keeps_every_answer_through_kills():
     install()
     (TOP / "weather.c").write_text(WEATHER)
     sh(f"{CC} -O2 {CFLAGS} -c '{EXAMPLE}' weather.c")
-    link = "cc udp-example.o weather.o -Wl,--wrap=write,--wrap=fsync,--wrap=sendto"
+    link = "cc udp-example.o weather.o -Wl,--wrap=write,--wrap=fsync,--wrap=sendto,--wrap=mmap,--wrap=posix_fadvise"
     sh(f"{link} {SHARED} -o shared && {link} {STATIC} -o static")
     assert "libsynod-consensus.so" in sh("readelf -d shared")
     clusters = [Three(engine, free_ports(3)) for engine in ("paxos", "multipaxos", "raft")]
