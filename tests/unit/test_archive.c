@@ -777,3 +777,57 @@ TEST(test_archive_starts_over_only_with_a_base_of_its_history)
     assert_revision(1);
     assert_revision(3);
 }
+
+/* ---- A write that has failed ---- */
+
+/* These bytes of a file are only in the page cache, so they turn into zeros when it is dropped. */
+static struct {
+    struct node_path path;
+    size_t offset;
+    size_t size;
+} unwritten;
+
+int drop_cache(int fd, off_t offset, off_t size, int advice) __asm__("posix_fadvise");
+int drop_cache(int fd, off_t offset, off_t size, int advice)
+{
+    (void) fd;
+    if (advice == POSIX_FADV_DONTNEED && offset == 0 && size == 0 && unwritten.size > 0) {
+        file_zero(unwritten.path.text, unwritten.offset, unwritten.size);
+        unwritten.size = 0;
+    }
+    return 0;
+}
+
+/* Appends a block whose write fails, and returns the last entry that is on the disk. */
+static uint64_t append_unwritten_block(void)
+{
+    archive_maker_entry(&a);
+    archive_maker_block(&a, 0, 0);
+    assert_ok(archive_writer_sync(&a.writer, &error));
+    const uint64_t last = a.writer.tail.last;
+    unwritten.path = segment_path(a.writer.archive, a.writer.first, false);
+    unwritten.offset = a.writer.size;
+    archive_maker_entry(&a);
+    archive_maker_block(&a, 0, 0);
+    unwritten.size = a.writer.size - unwritten.offset;
+    return last;
+}
+
+TEST(test_archive_writer_resumes_after_what_is_on_the_disk)
+{
+    const uint64_t last = append_unwritten_block();
+    assert_ok(archive_writer_resume(&a.writer, &error));
+    unwritten.size = 0;
+    assert_int_equal(a.writer.tail.last, last);
+}
+
+TEST(test_archive_survey_counts_only_what_is_on_the_disk)
+{
+    struct survey s;
+    const uint64_t last = append_unwritten_block();
+    assert_ok(survey_run(&s, a.dir, (struct archive_target) {0}, true, &error));
+    unwritten.size = 0;
+    assert_int_equal(s.ranges_count, 1);
+    assert_int_equal(s.ranges[0].to.index, last);
+    survey_release(&s);
+}

@@ -89,7 +89,9 @@ static int resume_segment(struct archive_writer *w, uint64_t first, struct error
     w->size = r.offset;
     w->synced_size = r.offset;
     w->fd = open(r.path.text, O_WRONLY | O_CLOEXEC);
-    if (w->fd < 0 || ftruncate(w->fd, (off_t) w->size) != 0 || fdatasync(w->fd) != 0) {
+    /* The last archiver may have ended between the segment's rename and the sync of its name. */
+    if (w->fd < 0 || ftruncate(w->fd, (off_t) w->size) != 0 || fdatasync(w->fd) != 0 ||
+        !durable_sync_parent(r.path.text)) {
         return segment_failed(w, "write", error);
     }
     return OK;

@@ -139,6 +139,11 @@ int segment_reader_open(struct archive archive, uint64_t first, struct segment_r
         segment_reader_close(&r);
         return err;
     }
+    if (!r.finished) {
+        /* After a failed write, Linux keeps the lost bytes in its cache as if they were written. */
+        ERR_IGNORE(fdatasync(r.fd)); /* The reads show what has reached the disk. */
+        (void) posix_fadvise(r.fd, 0, 0, POSIX_FADV_DONTNEED); /* It fails only without a cache. */
+    }
     *ret_reader = r;
     return OK;
 }

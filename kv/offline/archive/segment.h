@@ -76,7 +76,8 @@ struct node_path archive_path(struct archive archive, const char *stem, const ch
 /* The path of the finished or unfinished segment that begins at `first`. */
 struct node_path segment_path(struct archive archive, uint64_t first, bool finished);
 
-/* Opens the segment that begins at `first`; the finished one, if there are both.
+/* Opens the segment that begins at `first`; the finished one, if there are both. An unfinished one
+ * is synced, and then read from the disk instead of the page cache.
  * Errors: ERR_CORRUPT, ERR_VERSION, ERR_IO. `error` gets one line, here and below. */
 MUST_USE int segment_reader_open(struct archive archive, uint64_t first,
                                  struct segment_reader *ret_reader, struct error *error);
