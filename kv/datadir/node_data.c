@@ -381,7 +381,9 @@ static int restore_state(const struct node_data_options *o, struct node_data *da
 {
     open_heads(o, data);
     if (data->heads.store != NULL) {
-        if (!o->state_damaged && restore_rows(o, data, NULL) == OK) {
+        /* The cache would hide records that do not fit a state without its last write. */
+        const bool suspect = o->state_damaged || store_had_zeroed_end(data->state);
+        if (!suspect && restore_rows(o, data, NULL) == OK) {
             return OK;
         }
         DIAG_INFO("%s does not match the state, so this start reads all values", data->heads.path);

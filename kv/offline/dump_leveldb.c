@@ -310,10 +310,10 @@ static void manifest_damage(void *ctx, const char *cause)
 static int dump_files(struct database *db)
 {
     struct dump *d = db->d;
-    const struct leveldb_visitor visitor = {visit_edit,
-                                            visit_batch,
-                                            db,
-                                            {.damage = manifest_damage, .ctx = db}};
+    const struct leveldb_visitor visitor = {.edit = visit_edit,
+                                            .batch = visit_batch,
+                                            .ctx = db,
+                                            .salvage = {.damage = manifest_damage, .ctx = db}};
     int err = leveldb_version_read(db->path, &visitor, &db->version, d->error);
     if (err != OK && db->version.size == 0) {
         return dump_go_on(d, err);

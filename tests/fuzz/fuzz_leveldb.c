@@ -104,11 +104,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(strtoull(strrchr(flaw.cause, ' '), NULL, 10) <= files[TABLE].size); /* the offset */
     }
     look(dir, (enum dump_part)(DUMP_VERSIONS + cut % 3), &error);
-    const int err = leveldb_check(dir, &error);
+    const bool holes_are_torn = cut % 2 == 1;
+    const int err = leveldb_check(dir, holes_are_torn, &error);
     ASSERT(err == (error.code == OK ? OK : ERR_CORRUPT));
     if (err == OK) {
-        file_cut(node_dir_path(dir, names[NEWEST]).text, files[NEWEST].size * cut / 256);
-        ASSERT(leveldb_check(dir, &error) == OK);
+        if (node_dir_has(dir, names[NEWEST])) { /* The check deletes an empty, unused one. */
+            file_cut(node_dir_path(dir, names[NEWEST]).text, files[NEWEST].size * cut / 256);
+        }
+        ASSERT(leveldb_check(dir, holes_are_torn, &error) == OK);
     }
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         buf_release(&files[i]);

@@ -406,7 +406,7 @@ TEST(test_disk_faithful_flip_in_torn_end_is_judged_alike)
                 sim_wal_flip(w, at, mask);
                 file_flip(log, (size_t) at, mask);
                 int model = sim_files_check(&model_db(p)->files, "model", NULL);
-                int real = leveldb_check(p->real->path, NULL);
+                int real = leveldb_check(p->real->path, false, NULL);
                 assert_int_equal(model, real);
                 if (file_size(log) < w->size) { /* the flip made zeros, which the check cut off */
                     i += FLIPS - 1 - i % FLIPS;

@@ -276,10 +276,10 @@ TEST(test_store_leveldb_flip_anywhere_is_corrupt)
         for (size_t at = 0; at < file_size(file); at++) {
             uint8_t mask = (uint8_t) (1 << at % 8);
             file_flip(file, at, mask);
-            assert_int_equal(leveldb_check(t->path, NULL), ERR_CORRUPT);
+            assert_int_equal(leveldb_check(t->path, false, NULL), ERR_CORRUPT);
             file_flip(file, at, mask);
         }
-        assert_int_equal(leveldb_check(t->path, NULL), OK);
+        assert_int_equal(leveldb_check(t->path, false, NULL), OK);
     }
 }
 
@@ -347,9 +347,9 @@ TEST(test_store_leveldb_zeroed_first_block_is_corrupt)
     assert_int_equal(test_store_put(t, 0, value_size, true), OK);
     fill(t, 1, 3);
     test_store_close(t);
-    assert_int_equal(leveldb_check(t->path, NULL), OK);
+    assert_int_equal(leveldb_check(t->path, false, NULL), OK);
     file_zero(log_of(t), 0, LOG_BLOCK_SIZE);
-    assert_int_equal(leveldb_check(t->path, NULL), ERR_CORRUPT);
+    assert_int_equal(leveldb_check(t->path, false, NULL), ERR_CORRUPT);
 }
 
 /* A node gives up a database that it takes for damaged. */
@@ -361,7 +361,7 @@ TEST(test_store_leveldb_lack_of_descriptors_is_no_damage)
     test_store_close(t);
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, usual.rlim_max}), 0);
-    int rc = leveldb_check(t->path, NULL);
+    int rc = leveldb_check(t->path, false, NULL);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
     assert_int_equal(rc, ERR_IO);
 }
@@ -384,7 +384,7 @@ TEST(test_store_leveldb_misplaced_block_is_corrupt)
         assert_int_equal(pwrite(fd, block, sizeof block, moves[i][1] * LOG_BLOCK_SIZE),
                          sizeof block);
         close(fd);
-        assert_int_equal(leveldb_check(t->path, NULL), ERR_CORRUPT);
+        assert_int_equal(leveldb_check(t->path, false, NULL), ERR_CORRUPT);
     }
 }
 
@@ -419,10 +419,12 @@ static void zero_from(const char *file, size_t at)
 /* Leaves two rows in the write-ahead file. The record of the second one begins at `begin`. */
 static void make_two_records(struct test_store *t, size_t begin, size_t value_size)
 {
+    const size_t second_header = begin > LOG_BLOCK_SIZE ? 7 : 0;
+    const size_t overhead = RECORD_OVERHEAD + (begin > 20000 ? 1U : 0U) + second_header;
     test_store_close(t);
     tempdir_remove(t->path);
     test_store_open(t, true);
-    assert_ok(test_store_put(t, 0, begin - RECORD_OVERHEAD - (begin > 20000), true));
+    assert_ok(test_store_put(t, 0, begin - overhead, true));
     assert_int_equal(file_size(log_of(t)), begin);
     assert_ok(test_store_put(t, 1, value_size, true));
     keep(t);
@@ -518,9 +520,114 @@ TEST(test_store_leveldb_flip_in_a_last_record_that_ends_in_zeros_is_corrupt)
     assert_int_equal(file_size(log_of(t)), SECTOR + 4);
     for (size_t bit = 0; bit < 8 * (SECTOR + 4); bit++) {
         file_flip(log_of(t), bit / 8, (uint8_t) (1 << bit % 8));
-        assert_int_equal(leveldb_check(t->path, NULL), ERR_CORRUPT);
+        assert_int_equal(leveldb_check(t->path, false, NULL), ERR_CORRUPT);
         file_flip(log_of(t), bit / 8, (uint8_t) (1 << bit % 8));
     }
+}
+
+/* ---- holes that a failed write leaves ---- */
+
+/* Counts the rows with store_options.holes_are_torn, or returns the error. A reader must come to
+ * the same verdict as a writer, and leave the file alone. */
+static int rows_despite_holes(struct test_store *t)
+{
+    int rows[2] = {0};
+    const size_t size = file_size(log_of(t));
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        const struct store_options options = {.read_only = i == 0, .holes_are_torn = true};
+        struct store *store = NULL;
+        struct store_iter *it = NULL;
+        assert_int_equal(file_size(log_of(t)), size);
+        rows[i] = store_open(store_by_name("leveldb"), t->path, &options, &store, NULL);
+        if (rows[i] == OK) {
+            assert_ok(store_iter_new(store, &it));
+            for (store_iter_seek(it, bytes_str("")); store_iter_valid(it); store_iter_next(it)) {
+                rows[i]++;
+            }
+        }
+        store_iter_free(it);
+        store_close(store);
+    }
+    assert_int_equal(rows[0], rows[1]);
+    return rows[0];
+}
+
+/* The hole begins with each byte of a header, and lies in each kind of fragment. */
+TEST(test_store_leveldb_hole_in_the_last_record_is_torn_only_on_request)
+{
+    enum { PAGE = 4096, BLOCK = LOG_BLOCK_SIZE };
+    static const size_t holes[][2] = {
+        {300, SECTOR},          {300, PAGE},   {300, BLOCK},          {300, 2 * BLOCK + SECTOR},
+        {PAGE, 2 * PAGE},       {PAGE, BLOCK}, {BLOCK, BLOCK + PAGE}, {BLOCK + PAGE, 2 * BLOCK},
+        {BLOCK, 2 * BLOCK},     {2 * BLOCK, 2 * BLOCK + PAGE}};
+    struct test_store *t = *state;
+    for (size_t before = 0; before <= 8; before++) {
+        make_two_records(t, SECTOR - before, 2000);
+        file_zero(log_of(t), SECTOR, SECTOR);
+        assert_int_equal(rows_despite_holes(t), 1);
+        restore(t);
+        file_flip(log_of(t), SECTOR + 100, 0x03); /* The zeroed bytes might be zeros anyway. */
+        file_zero(log_of(t), SECTOR - before, before);
+        assert_int_equal(rows_despite_holes(t), before == 0 ? ERR_CORRUPT : 1);
+    }
+    make_two_records(t, 300, 70000);
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(holes); i++) {
+        restore(t);
+        file_zero(log_of(t), holes[i / 2][0], holes[i / 2][1] - holes[i / 2][0]);
+        file_cut(log_of(t), file_size(log_of(t)) - (i % 2 * 100)); /* Its end may be lost, too. */
+        if (i % 2 == 0) {
+            assert_int_equal(test_store_rows(t), ERR_CORRUPT);
+        }
+        assert_int_equal(rows_despite_holes(t), 1);
+    }
+}
+
+/* D8: even an incomplete record shows that the one before it was synced. */
+TEST(test_store_leveldb_hole_before_another_record_is_corrupt)
+{
+    static const size_t ends[] = {3000, 30000, LOG_BLOCK_SIZE + 3000};
+    struct test_store *t = *state;
+    for (size_t i = 0; i < ARRAY_SIZE(ends); i++) {
+        make_two_records(t, ends[i], 1000);
+        file_zero(log_of(t), 0, SECTOR);
+        assert_int_equal(rows_despite_holes(t), ERR_CORRUPT);
+        restore(t);
+        file_zero(log_of(t), SECTOR, SECTOR);
+        assert_int_equal(rows_despite_holes(t), ERR_CORRUPT);
+        file_cut(log_of(t), ends[i] + 3);
+        assert_int_equal(rows_despite_holes(t), ERR_CORRUPT);
+    }
+}
+
+TEST(test_store_leveldb_zeros_of_a_value_do_not_turn_a_flip_into_a_hole)
+{
+    uint8_t value[3 * SECTOR] = {[sizeof value - 1] = 'v'};
+    struct test_store *t = *state;
+    struct store_batch *batch = store_batch_new();
+    store_batch_put(batch, bytes_str("four"), bytes_of(value, sizeof value));
+    test_store_open(t, true);
+    assert_ok(store_write(t->store, batch, true));
+    store_batch_free(batch);
+    test_store_close(t);
+    for (size_t bit = 0; bit < 8 * file_size(log_of(t)); bit += bit < 8 * 32 ? 1 : 37) {
+        file_flip(log_of(t), bit / 8, (uint8_t) (1 << bit % 8));
+        assert_int_equal(leveldb_check(t->path, true, NULL), ERR_CORRUPT);
+        file_flip(log_of(t), bit / 8, (uint8_t) (1 << bit % 8));
+    }
+}
+
+/* An open store has synced all its records, so for it a hole is never a torn end. */
+TEST(test_store_leveldb_scrub_reports_a_hole_in_the_last_record)
+{
+    struct test_store *t = *state;
+    struct error error = {0};
+    uint64_t bytes = 0;
+    make(t, true);
+    assert_ok(store_open(store_by_name("leveldb"), t->path,
+                         &(struct store_options) {.holes_are_torn = true}, &t->store, NULL));
+    assert_ok(test_store_put(t, 0, 2000, true));
+    file_zero(log_of(t), SECTOR, SECTOR);
+    assert_int_equal(store_scrub(t->store, &bytes, &error), ERR_CORRUPT);
 }
 
 /* An older write-ahead file was complete before the newer one was begun. */
@@ -536,7 +643,7 @@ TEST(test_store_leveldb_cut_older_log_is_corrupt)
     fill(t, ROWS, 1);
     assert_int_equal(rename(log_of(t), newer), 0); /* Both are live now. */
     restore(t);
-    assert_ok(leveldb_check(t->path, NULL));
+    assert_ok(leveldb_check(t->path, false, NULL));
     size_t record = file_size(older) / ROWS;
     const size_t sizes[] = {ROWS * record - 3, (ROWS - 1) * record, 0}; /* torn, then holes */
     for (size_t i = 0; i < ARRAY_SIZE(sizes); i++) {

@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "kv/api/api_error.h"
+#include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/store_dir.h"
 #include "kv/disk/store_fetch.h"
 #include "kv/disk/store_internal.h"
@@ -740,6 +741,87 @@ TEST(test_values_tail_of_a_killed_write_is_cut_unless_read_only)
         assert_int_equal(file_crc(name), clean);
         expect_model();
     }
+}
+
+struct last_record {
+    char file[LEVELDB_PATH_SIZE];
+    uint64_t offset;
+};
+
+static void note_record(void *ctx, const char *file, uint64_t offset, struct bytes record)
+{
+    struct last_record *last = ctx;
+    (void) record;
+    (void) snprintf(last->file, sizeof last->file, "%s", file);
+    last->offset = offset;
+}
+
+/* Zeroes the database's last record up to a sector boundary, if it has one after its header. */
+static bool rot_last_record(const char *database)
+{
+    enum { SECTOR = 512, HEADER = 7 };
+    struct last_record last = {0};
+    struct leveldb_version version;
+    bool cut = false;
+    assert_ok(leveldb_look(database, &(struct leveldb_visitor) {.batch = note_record, .ctx = &last},
+                           &version, &cut, NULL));
+    leveldb_version_release(&version);
+    const size_t end = (last.offset + HEADER + SECTOR) / SECTOR * SECTOR;
+    if (last.file[0] == '\0' || end >= file_size(last.file)) {
+        return false;
+    }
+    file_zero(last.file, last.offset, end - last.offset);
+    return true;
+}
+
+/* Reads the rows as a start does, without their values. */
+static int skim_read_only(void)
+{
+    struct store_iter *it = NULL;
+    assert_ok(reopen((struct store_options) {.read_only = true}));
+    assert_true(store_had_zeroed_end(store));
+    assert_ok(store_iter_new(store, &it));
+    store_iter_skim(it, true);
+    for (store_iter_seek(it, bytes_str("")); store_iter_valid(it); store_iter_next(it)) {
+    }
+    const int rc = store_iter_error(it);
+    store_iter_free(it);
+    return rc;
+}
+
+/* Leaves the store closed, just after the collector has committed its first moves. */
+static void move_some_values(void)
+{
+    struct store_place place = {0};
+    write_rows(ROWS, 1, LARGE);
+    write_rows(ROWS, 2, 0);
+    const uint64_t before = store_value_files_size(store);
+    while (store_value_files_size(store) == before) {
+        assert_int_equal(store_defragment(store, &place, 0), ERR_AGAIN);
+    }
+    store_close(store);
+    store = NULL;
+}
+
+/* A writer would delete the new file, to which the series already refers. */
+TEST(test_values_rotted_row_of_a_file_is_noticed_by_a_reader)
+{
+    move_some_values();
+    assert_true(rot_last_record(path));
+    const uint64_t used = disk_used();
+    assert_int_equal(skim_read_only(), ERR_CORRUPT);
+    assert_non_null(strstr(store_last_error(store), "which is not part of this database"));
+    assert_int_equal(disk_used(), used);
+}
+
+TEST(test_values_rotted_moves_in_the_series_are_repeated_from_the_ledger)
+{
+    move_some_values();
+    assert_true(rot_last_record(store_series_path(path).text));
+    assert_ok(skim_read_only());
+    assert_ok(reopen((struct store_options) {0}));
+    assert_ok(defragment(false));
+    expect_model();
 }
 
 TEST(test_values_file_without_permission_is_not_blamed_on_the_disk)

@@ -71,7 +71,7 @@ struct walk {
     uint64_t offset; /* of the block in the file */
     uint8_t block[BLOCK_SIZE];
     size_t size;       /* bytes in the block; fewer than BLOCK_SIZE in the last one only */
-    bool zeros;        /* only zeros may follow */
+    bool zeros;        /* only zeros may follow, or the rest of a record with a hole */
     bool ended;        /* the record with the zeros has ended, so nothing may follow */
     bool torn;         /* ends in an incomplete record, or in zeros */
     bool in_record;    /* between FIRST and LAST */
@@ -343,6 +343,63 @@ static bool torn_by_zeros(const struct walk *w, size_t at)
     return end - zeros_from > OWN_ZEROS_MAX || !sound_but_for_one_bit(header, zeros_from - at);
 }
 
+/* Returns the next place where a sound record begins, or the end of the block. */
+static size_t next_record(const struct walk *w, size_t at)
+{
+    for (; at + HEADER_SIZE <= w->size; at++) {
+        const uint8_t *p = w->block + at;
+        if ((p[6] == RECORD_FULL || p[6] == RECORD_FIRST) &&
+            fragment_sound(p, w->size - at - HEADER_SIZE)) {
+            return at;
+        }
+    }
+    return w->size;
+}
+
+static bool zeros_to_sector_end(const struct walk *w, size_t at)
+{
+    const size_t count = SECTOR_SIZE - (at % SECTOR_SIZE);
+    return at + count <= w->size && all_zero(w->block + at, count);
+}
+
+/* Whether a failed write explains the unsound fragment at `at`: its part of some sector is all
+ * zeros. Zeros that are the record's own must not hide a flipped bit. */
+static bool has_hole(const struct walk *w, size_t at)
+{
+    const uint8_t *header = w->block + at;
+    const size_t size = HEADER_SIZE + (size_t) enc_get_u16(header + 4);
+    if (zeros_to_sector_end(w, at)) {
+        return true;
+    }
+    for (size_t from = at - (at % SECTOR_SIZE) + SECTOR_SIZE; from < at + size;
+         from += SECTOR_SIZE) {
+        if (zeros_to_sector_end(w, from)) {
+            return at + size <= w->size
+                       ? !sound_but_for_one_bit(header, size)
+                       : !complete_but_for_size(header, w->size - at - HEADER_SIZE);
+        }
+    }
+    return false;
+}
+
+/* Takes the block from `at` on for a part of a record with a hole, if this file may have one.
+ * A record is synced before the next one begins, so any sign of a later record is a refusal. */
+static bool skip_torn_fragment(struct walk *w, size_t at)
+{
+    const uint8_t *header = w->block + at;
+    if (w->batches == NULL || !w->version->visitor.holes_are_torn) {
+        return false;
+    }
+    if (w->size - at < HEADER_SIZE || header[6] == RECORD_ZERO || zeros_to_sector_end(w, at)) {
+        return next_record(w, at) == w->size; /* The header does not say where the record ends. */
+    }
+    const bool begins = header[6] == RECORD_FULL || header[6] == RECORD_FIRST;
+    const bool in_order = begins != (w->in_record || w->zeros);
+    w->ended = header[6] == RECORD_FULL || header[6] == RECORD_LAST;
+    return in_order && may_be_begun(header, at) &&
+           at + HEADER_SIZE + enc_get_u16(header + 4) >= w->size;
+}
+
 /* The records of the current block, from `at` on. */
 static int walk_records(struct walk *w, size_t at)
 {
@@ -352,7 +409,8 @@ static int walk_records(struct walk *w, size_t at)
         return walk_corrupt(w, 0, "the file continues after a record that was partly zeroed");
     }
     if (w->zeros) {
-        return all_zero(w->block, w->size) ? OK : walk_corrupt(w, 0, "data follows a zeroed part");
+        const bool torn = all_zero(w->block, w->size) || skip_torn_fragment(w, 0);
+        return torn ? OK : walk_corrupt(w, 0, "data follows a zeroed part");
     }
     while (w->size - at >= HEADER_SIZE) {
         const uint8_t *p = w->block + at;
@@ -365,6 +423,11 @@ static int walk_records(struct walk *w, size_t at)
             w->zeros = true;
             w->torn = true;
             w->ended = type == RECORD_FULL || type == RECORD_LAST;
+            return OK;
+        }
+        if (!sound && has_hole(w, at) && skip_torn_fragment(w, at)) {
+            w->zeros = true;
+            w->torn = true;
             return OK;
         }
         if (type == RECORD_ZERO && size == 0) {
@@ -395,15 +458,11 @@ static int walk_records(struct walk *w, size_t at)
 /* Behind damage: the next place where a sound record begins, or the end of the block. */
 static size_t walk_find(struct walk *w, size_t at)
 {
-    for (; w->lost && at + HEADER_SIZE <= w->size; at++) {
-        const uint8_t *p = w->block + at;
-        if ((p[6] == RECORD_FULL || p[6] == RECORD_FIRST) &&
-            fragment_sound(p, w->size - at - HEADER_SIZE)) {
-            w->lost = false;
-            return at;
-        }
+    if (w->lost) {
+        at = next_record(w, at);
+        w->lost = at == w->size;
     }
-    return w->lost ? w->size : at;
+    return at;
 }
 
 /* Returns whether a salvage steps over this error. The next record may then begin anywhere. */
@@ -752,11 +811,12 @@ static void delete_unused_logs(const char *path, const struct leveldb_version *v
     free(numbers);
 }
 
-int leveldb_check(const char *path, struct error *error)
+int leveldb_check(const char *path, bool holes_are_torn, struct error *error)
 {
+    const struct leveldb_visitor visitor = {.holes_are_torn = holes_are_torn};
     struct leveldb_version v;
     bool cut = false;
-    int rc = leveldb_look(path, NULL, &v, &cut, error);
+    int rc = leveldb_look(path, &visitor, &v, &cut, error);
     if (rc == OK && (cut || v.zeroed)) {
         rc = cut_file(v.file, v.size, error);
     }

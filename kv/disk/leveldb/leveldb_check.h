@@ -16,6 +16,7 @@
  * in one place only: at the end of the newest write-ahead file and of the MANIFEST, as an
  * incomplete record or as zeros up to the end of the file. The zeros begin with the last record, or
  * at a sector boundary inside it (D13). LevelDB refuses the second kind, so it is cut off first.
+ * With store_options.holes_are_torn, the last write-ahead record may also have data after zeros.
  *
  * What no look at the files can show: a file cut or zeroed exactly as a crash would have left it.
  */
@@ -63,9 +64,10 @@ struct leveldb_visitor {
     void (*batch)(void *ctx, const char *file, uint64_t offset, struct bytes batch);
     void *ctx;
     struct store_salvage salvage; /* with it, damage to a record is no error */
+    bool holes_are_torn;          /* See store_options. */
 };
 
-/* A write-ahead file that a power loss has left with zeros at its end. */
+/* A write-ahead file that a power loss or a failed write has left with zeros in its last record. */
 struct leveldb_zeroed_log {
     uint64_t number;
     uint64_t size; /* up to the end of its last whole record */
@@ -120,11 +122,11 @@ void leveldb_path(char ret_file[LEVELDB_PATH_SIZE], const char *path, uint64_t n
  *
  * After a failed write to its MANIFEST, LevelDB may write on behind the torn record, but it deletes
  * no more files. So this cuts a MANIFEST at its first damage if the edits before it lose no row.
- * It also cuts a record that ends in the zeros of a power loss off its file, and deletes the empty
- * write-ahead files that failed opens have left.
+ * It also cuts a last record that is torn by zeros off its file, and deletes the empty write-ahead
+ * files that failed opens have left. store_options explains `holes_are_torn`.
  * Errors: ERR_CORRUPT, ERR_IO; `error` receives a line with file and offset.
  */
-MUST_USE int leveldb_check(const char *path, struct error *error);
+MUST_USE int leveldb_check(const char *path, bool holes_are_torn, struct error *error);
 
 /* LevelDB does not say in which table a checksum differs. This reads the tables at `path`, also of
  * an open database. Returns whether one is damaged, or the MANIFEST is unreadable; `error` then

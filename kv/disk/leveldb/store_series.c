@@ -339,6 +339,7 @@ int store_series_open(const char *path, const struct store_options *options,
     struct store_series *s = xcalloc(1, sizeof *s);
     struct store_options plain = *options;
     plain.series = 0;
+    plain.holes_are_torn = true;
     s->read_only = options->read_only;
     store_base_init(&s->base, &store_series_ops);
     s->letter = options->series;
@@ -357,6 +358,7 @@ int store_series_open(const char *path, const struct store_options *options,
         store_series_close(&s->base);
         return rc;
     }
+    s->base.zeroed_end = s->parts[MAIN]->zeroed_end || s->parts[SERIES]->zeroed_end;
     *ret_store = &s->base;
     return OK;
 }
