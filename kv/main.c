@@ -70,12 +70,9 @@ static int synced_or_exit(int fd, int result)
     (void) snprintf(link, sizeof link, "/proc/self/fd/%d", fd); /* it fits */
     bool named = readlink(link, path, sizeof path - 1) > 0;
     diag_fatal("synod serve: cannot sync %s: %s; this node has acknowledged nothing that "
-               "depends on it, and does not try again; %s, then start the node again",
+               "depends on it, and does not try again; %s",
                named ? path : "a file of the data directory", strerror(number),
-               number == ENOSPC || number == EDQUOT ? "free space on that file system"
-               : number == EINVAL || number == ENOTSUP
-                   ? "its file system does not support that, so give a --data-dir on another"
-                   : "check the disk and the kernel log");
+               cli_advice_after_sync(number));
     _exit(number == EINVAL || number == ENOTSUP ? CLI_LOCAL : disk_exit_code);
 }
 
@@ -161,7 +158,7 @@ int main(int argc, char **argv)
         .password = getenv("SYNOD_PASSWORD"),
         .notify_socket = getenv("NOTIFY_SOCKET"),
         .watchdog_us = watchdog_us(),
-        .disk_exit_code = disk_exit_code,
+        .disk_exit_code = disk_exit_code != 0 ? disk_exit_code : CLI_LOCAL,
         .init_delay = getenv("SYNOD_INIT_DELAY"),
         .variables = environ,
         .utc_offset_s = utc_offset_s(),

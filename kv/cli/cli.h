@@ -39,6 +39,9 @@ struct cli_env {
 /* Whether the program was started through a link named etcd. It then acts as `synod etcd`. */
 bool cli_is_named_etcd(const char *program);
 
+/* Returns the advice for a node whose sync has failed with this errno. Any thread may call it. */
+const char *cli_advice_after_sync(int number);
+
 /* Runs one command; the result is an enum cli_exit, or the status of what `lock` ran. Reorders
  * argv. */
 int cli_main(const struct cli_env *env, int argc, char **argv);

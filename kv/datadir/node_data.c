@@ -43,14 +43,16 @@ static bool exists(const struct node_data_options *o, const char *path)
     return stat(path, &st) == 0 || !errno_is_missing(errno);
 }
 
-/* Whether it is one; leaves errno alone if not. */
+/* Whether it is one. If not, errno stays as it was, unless the look itself has failed. */
 static bool is_dir(const char *path)
 {
     int number = errno;
     struct stat st;
-    bool is = stat(path, &st) == 0 && S_ISDIR(st.st_mode);
-    errno = number;
-    return is;
+    const bool found = stat(path, &st) == 0;
+    if (found || errno_is_missing(errno)) {
+        errno = number;
+    }
+    return found && S_ISDIR(st.st_mode);
 }
 
 int node_data_make_dirs(const char *dir, struct error *error)
@@ -71,6 +73,7 @@ int node_data_make_dirs(const char *dir, struct error *error)
             error_add(error, err, "cannot create the directory %s: %s", dir, strerror(number));
             if (error != NULL) {
                 error->number = number;
+                error->default_advice = errno_needs_remount(number) ? REMEDY_DISK : NULL;
             }
         }
         *p = c;

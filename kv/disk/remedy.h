@@ -9,6 +9,9 @@
 #ifndef SYNOD_KV_DISK_REMEDY_H
 #define SYNOD_KV_DISK_REMEDY_H
 
+#include <errno.h>
+#include <stdbool.h>
+
 #include "base/err.h"
 
 #define REMEDY_COPY "restore a copy of its data directory made after it last ran"
@@ -45,10 +48,30 @@
 
 #define REMEDY_SPACE "free space on that file system, then start the node again"
 
+/* After failed writes, ext4 and XFS may refuse all calls until they are mounted again. A unit that
+ * restarts meanwhile would mount the volume itself, or create a store on the bare mount point. */
+#define REMEDY_REMOUNT                                                                             \
+    "if the file system has given up, stop the unit first, then unmount, check and mount the "     \
+    "file system, or in Kubernetes delete the pod"
+#define REMEDY_DISK "check the disk and the kernel log; " REMEDY_REMOUNT
+
+/* Whether a file system that has given up fails with this errno. */
+static inline bool errno_needs_remount(int number)
+{
+    return number == EIO || number == EROFS;
+}
+
+/* Returns the advice for a call on a file that has failed with this errno. */
+static inline const char *remedy_for_file(int number)
+{
+    return errno_needs_remount(number) ? REMEDY_DISK : "check the permissions and the disk";
+}
+
 /* Returns the advice for a node that has stopped, because a write has failed with this error. */
 static inline const char *remedy_after_write(int err)
 {
-    return err == ERR_NO_SPACE ? REMEDY_SPACE : "repair the disk and start the node again";
+    return err == ERR_NO_SPACE ? REMEDY_SPACE
+                               : "repair the disk and start the node again; " REMEDY_REMOUNT;
 }
 
 #endif

@@ -93,16 +93,17 @@ static bool uncache(const char *dir, const char *name)
     return fd >= 0 || (errno != EMFILE && errno != ENFILE);
 }
 
-/* This opens the folder, because a shared one may answer stat from a cache. */
-static bool folder_is_away(const struct scrub_step *step, const struct node_data *data)
+/* Returns 0 or an errno. It opens the folder, as a shared one may answer stat from a cache. */
+static int try_folder(const struct scrub_step *step, const struct node_data *data)
 {
     const struct node_path log = node_dir_path(step->dir, "log");
     const int fd =
         open(step->part == PART_STATE ? data->state_path : log.text, O_RDONLY | O_CLOEXEC);
-    if (fd >= 0) {
-        (void) close(fd); /* Nothing was written. */
+    if (fd < 0) {
+        return errno;
     }
-    return fd < 0;
+    (void) close(fd); /* Nothing was written. */
+    return 0;
 }
 
 /* Errors: ERR_NOT_FOUND (the card is of no use), and those of writing the key. */
@@ -139,11 +140,11 @@ void scrub_step_run(struct scrub_step *step, const struct node_data *data)
 {
     error_clear(&step->error);
     step->bytes = 0;
-    step->away = folder_is_away(step, data);
+    const int before = try_folder(step, data);
     step->err = step->part == PART_FILES ? scrub_files(step)
                 : step->part == PART_LOG ? logstore_scrub(data->log, &step->bytes, &step->error)
                                          : store_scrub(data->state, &step->bytes, &step->error);
-    step->away = step->away || folder_is_away(step, data);
+    step->folder_errno = before != 0 ? before : try_folder(step, data);
     if (step->err == ERR_CORRUPT && step->part != PART_FILES) {
         struct files_check check = {.log_missing = step->log_missing};
         files_check_run(&check, data);
@@ -189,7 +190,7 @@ static void note_damage(struct scrubber *c, const char *finder, uint8_t part, co
     note_errno(c, part, number);
     if (errno_is_medium(number) && is_new) {
         DIAG_ERROR("%s cannot read a file: %s; this node tries again, and heals only if the error "
-                   "lasts while the others are sound; check the disk and the kernel log",
+                   "lasts while the others are sound; " REMEDY_DISK,
                    finder, cause);
     } else if (cause[0] == '\0' && was_unreadable) {
         DIAG_INFO("the %s can be read again", part == PART_LOG ? "log" : "state");
@@ -359,8 +360,9 @@ static const char *reason_to_look_again(const struct scrubber *c)
     if (c->step.err != ERR_CORRUPT || c->misses >= MISSES_MAX) {
         return NULL;
     }
-    if (c->step.away) {
-        return "a folder is missing";
+    if (c->step.folder_errno != 0) {
+        return errno_is_missing(c->step.folder_errno) ? "a folder is missing"
+                                                      : "a folder cannot be opened";
     }
     const bool is_new = c->part != PART_FILES && c->damage[c->part - PART_LOG][0] == '\0';
     if (is_new && c->step.error.code == STORE_WRITE_AHEAD_DAMAGED) {

@@ -23,7 +23,7 @@ struct scrub_step {
     uint8_t key[REASON_SIZE]; /* DIR/key, as it was at the start */
     size_t key_size;
     uint8_t part;
-    bool away;        /* The part's folder was missing before or after the step. */
+    int folder_errno; /* Opening the part's folder failed with it before or after the step, or 0. */
     bool log_missing; /* See files_check. */
     bool reads_only;  /* The disk is in trouble, and a write that failed would end the node. */
     bool rebuilds;    /* the node would rebuild a damaged state, as of the beginning of the round */

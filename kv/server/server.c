@@ -508,8 +508,11 @@ static int live(struct server *s, int cause, uint64_t written, struct error *err
     ERR_IGNORE(uv_timer_init(s->loop, &h->timer));
     ERR_IGNORE(uv_idle_init(s->loop, &h->idle));
     server_notify_opening(s);
-    int err = datadir_prepare(&s->dir, cause == OK, &s->process->lock_fd, error);
-    if (err == OK) {
+    struct error failure = {0}; /* `error` may still describe the `cause`. */
+    int err = datadir_prepare(&s->dir, cause == OK, &s->process->lock_fd, &failure);
+    if (err != OK) {
+        *error = failure;
+    } else {
         datadir_identify(&s->dir, s->options->self.name);
         err = cause == OK ? serve(s, error) : server_heal(s, cause, error);
     }

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from load import BENCH
 from synod_cluster import OK, Cluster, synod, wait_for
+from test_failed_write import append_hole
 
 VALUE_BYTES, KEYS = 500_000, 700
 LONG_S = 600  # One call converts the whole state, which takes hundreds of syncs.
@@ -86,6 +87,8 @@ def test_a_start_skips_the_values_and_takes_no_cache_that_is_wrong():
         assert not restart_reads_values(c)
 
         assert restart_reads_values(c, lambda: (heads / "CURRENT").write_text("nonsense"))
+        catch_up()
+        assert restart_reads_values(c, lambda: append_hole(c[1], "state*")), "the records need all checks"
         catch_up()
         do(c, "cluster", "format", "5")
         put(c, 20)

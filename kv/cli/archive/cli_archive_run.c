@@ -17,6 +17,7 @@
 #include "base/text/text.h"
 #include "kv/cli/archive/base_keeper.h"
 #include "kv/cli/archive/cli_archive.h"
+#include "kv/cli/node/serve_options.h"
 #include "kv/offline/archive/rotated.h"
 #include "kv/server/server.h"
 #include "net/http/text_server.h"
@@ -138,14 +139,14 @@ static int start(struct archiver *a, const char *dir, const struct cli_value *me
         archive_writer_open(&a->writer, (struct archive) {dir, server_wall_us()}, &cli->failure);
     if (err != OK) {
         rotated_advise(dir, &cli->failure);
-        return cli_fail_error(cli, CLI_LOCAL);
+        return cli_fail_on_files(cli, err);
     }
     node_ring_recall(&a->ring, dir);
     archive_writer_sweep(&a->writer);
     rotated_record(dir);
     err = archive_writer_resume(&a->writer, &cli->failure);
     if (err != OK && err != ERR_NO_SPACE) {
-        return cli_fail_error(cli, CLI_LOCAL);
+        return cli_fail_on_files(cli, err);
     }
     error_clear(&cli->failure);
     base_keeper_start(&a->keeper);

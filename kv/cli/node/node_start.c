@@ -23,6 +23,7 @@
 #include "kv/config/memory_limit.h"
 #include "kv/datadir/layout.h"
 #include "kv/datadir/node_dir.h"
+#include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
 #include "kv/offline/offline.h"
 #include "kv/server/heap_trimmer.h"
@@ -90,11 +91,22 @@ bool cli_has_member_file(const char *dir)
 int cli_check_data_dir(struct cli *cli, const char *dir)
 {
     const int err = node_dir_check_names(dir, &cli->failure);
-    if (err == OK) {
-        return CLI_OK;
-    }
+    return err == OK ? CLI_OK : cli_fail_on_files(cli, err);
+}
+
+int cli_fail_on_files(struct cli *cli, int err)
+{
     const bool may_pass = server_failure_may_pass(err, &cli->failure);
     return cli_fail_error(cli, may_pass ? cli->env->disk_exit_code : CLI_LOCAL);
+}
+
+const char *cli_advice_after_sync(int number)
+{
+    if (number == EINVAL || number == ENOTSUP) {
+        return "its file system does not support that, so give a --data-dir on another, then start "
+               "the node again";
+    }
+    return remedy_after_write(number == ENOSPC || number == EDQUOT ? ERR_NO_SPACE : ERR_IO);
 }
 
 /* A node that joins or has a directory need not be in the file. */
@@ -109,8 +121,8 @@ static int choose_joined(struct cli *cli, struct config *c, const struct cli_arg
         node_card_load(&card, settling ? node_dir_path(dir, "joining").text : dir);
         if (card.read_errno != 0 && node != NULL && find_member(c, node) == NULL) {
             return cli_fail(cli, cli->env->disk_exit_code,
-                            "cannot read %s/members: %s; check the permissions and the disk", dir,
-                            strerror(card.read_errno));
+                            "cannot read %s/members: %s; %s", dir, strerror(card.read_errno),
+                            remedy_for_file(card.read_errno));
         }
         name = card.id == 0 || (!settling && node_card_is_foreign(&card, dir))
                    ? NULL

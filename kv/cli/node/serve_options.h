@@ -89,6 +89,9 @@ bool cli_has_member_file(const char *dir);
  * empty one. Returns an exit code. */
 MUST_USE int cli_check_data_dir(struct cli *cli, const char *dir);
 
+/* Prints cli->failure. Returns SYNOD_DISK_EXIT_CODE if the error may pass, or CLI_LOCAL. */
+MUST_USE int cli_fail_on_files(struct cli *cli, int err);
+
 /* Logs the notes of the input, and runs the node that etcd's flags describe. `c` is made from its
  * settings. Returns an exit code. */
 int cli_serve_etcd(struct cli *cli, struct config *c, const struct etcd_node *node,

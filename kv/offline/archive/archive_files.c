@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "base/text/parse.h"
+#include "kv/disk/remedy.h"
 #include "kv/state/rows.h"
 
 enum { DIGITS = 20 }; /* of each number in a name */
@@ -177,7 +178,7 @@ int archive_failed(const char *doing, const char *path, struct error *error)
     return FAIL_ADVISE(error, full ? ERR_NO_SPACE : ERR_IO,
                        CAUSE("cannot %s %s: %s", doing, path, strerror(errno)),
                        ADVICE("%s", full ? "free space on that file system, or lower --keep"
-                                         : "check the permissions and the disk"));
+                                         : remedy_for_file(errno)));
 }
 
 struct node_path base_path(struct archive archive, struct base_name base)
