@@ -210,6 +210,11 @@ static int spare_add(struct node_data *data, const struct snapshot_job *job, str
         spare->written += store_batch_size(spare->rows);
         store_batch_clear(spare->rows);
     }
+    /* A last record that rots passes for a torn one, and no log could replace the rows of a
+     * snapshot. So an empty batch follows them. */
+    if (err == OK && job->last) {
+        err = store_write(spare->store, spare->rows, true);
+    }
     if (err_is_fatal(err)) {
         error_add(error, err, "snapshot in %s: write failed: %s: %s", data->spare_path,
                   err_text(err), store_last_error(spare->store));

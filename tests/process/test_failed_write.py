@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from commands import said
+from fault_table import post
 from file_errors import FileErrors
 from synod_cluster import LOCAL, OK, ROOT, Cluster, synod, wait_for
 from test_archive import Archiver
@@ -138,6 +139,25 @@ def test_the_log_replaces_or_reveals_a_rotted_flush(trimmed):
             c.start()
             assert has_keys(c) and f"{23:064}" in role(c, "get", "r").stdout.decode()
             assert not c[1].files("damaged-*")
+
+
+def test_the_last_rows_of_a_restore_cannot_pass_for_a_torn_record():
+    """The values fill whole chunks, so the last chunk has only leases, which no other row counts."""
+    with lone(8) as c, lone(8) as new:
+        c.start()
+        for lease in range(1, 101):
+            next(post(c[1], "lease/grant", ID=lease, TTL=3600))
+        for i in range(3):
+            c.put(f"big{i}", "x" * 1450000)
+        assert synod("snapshot", "save", f"{c.dir}/backup", "--endpoints", c[1].endpoint).returncode == OK
+        words = "snapshot", "restore", f"{c.dir}/backup", "-c", new.config_path, "--data-dir", new[1].data_dir
+        assert synod(*words, "--node", new[1].name).returncode == OK
+        path = write_ahead_file(new[1], "state*")
+        data = bytearray(path.read_bytes())
+        at = (len(data) // SECTOR - 2) * SECTOR
+        data[at : at + SECTOR] = bytes(SECTOR)
+        path.write_bytes(data)
+        refuses_to_start(new, path.name)
 
 
 def test_a_hole_in_a_log_on_leveldb_is_damage_that_a_repair_takes():
