@@ -360,6 +360,16 @@ TEST(test_replica_space_alarm_counts_even_if_it_is_dropped_before_the_first_meas
     assert_string_equal(verdict_on((struct disk_use) {27, 4}, false), "outgrown");
 }
 
+TEST(test_replica_space_alarm_counts_even_if_it_is_replayed_after_the_first_measurement)
+{
+    for (uint32_t apart = 0; apart < 2; apart++) {
+        start_on_a_large_disk(apart);
+        assert_string_equal(verdict_on((struct disk_use) {27, 4}, apart), "crowded");
+        raise_for(NODE_SELF);
+        assert_string_equal(verdict_on((struct disk_use) {27, 4}, apart), "outgrown");
+    }
+}
+
 static bool engine_gets_an_entry(uint8_t type)
 {
     const uint32_t before = node.engine.stepped_count;
