@@ -376,7 +376,7 @@ static int sweep_all(struct logstore *s)
     return OK;
 }
 
-/* Unlike sweep_all, this reads no trimmed row, so damage among those cannot fail it. */
+/* Unlike sweep_all, this skips no holes. That would read trimmed rows, which may be damaged. */
 int logstore_sweep(struct logstore *s)
 {
     struct log_cursors at = s->at;
