@@ -10,7 +10,6 @@
 #include "lab/page/table.h"
 
 enum {
-    LIMIT_S = 600,
     ENGINES_MAX = 8,
     CLIENTS = 5,
     THINK_MIN_US = 150 * 1000, /* 5 clients and 200 ms: 25 calls a second */
@@ -65,7 +64,7 @@ static int measure(const struct cmd_args *args, const struct engine_ops *engine,
 {
     struct scenario s;
     struct run_result r;
-    struct trial trial = {.scenario = &s, .limit_s = LIMIT_S, .echo = true};
+    struct trial trial = {.scenario = &s, .echo = true};
     scenario_init(&s, engine, 1);
     s.nodes = (uint32_t) cmd_number(args, "nodes", NODES);
     s.length_us = cmd_number(args, "length", LENGTH_S * 1000000);

@@ -182,7 +182,6 @@ static int parse_compare(const struct cmd_args *args, struct compare_options *o,
     o->store = cmd_text(args, "store");
     o->netns = cmd_given(args, "netns");
     o->run.chunk = 1;
-    o->run.limit_s = o->run.real ? 900 : 0;
     if (o->run.trials == 0 && o->run.real) {
         o->run.trials = TRIALS_REAL;
     } else if (o->run.trials == 0) {
@@ -292,6 +291,10 @@ static int run_scripts(struct compare_options *o, const struct cmd_args *args, s
     cmd_catch_interrupts();
     if (!cmd_given(args, "quiet")) {
         announce(o);
+    }
+    for (uint32_t i = 0; i < o->scripts_count; i++) {
+        const uint32_t limit_s = pool_limit_s(o->scripts[i].scenario.length_us);
+        o->run.limit_s = (uint32_t) u64_max(o->run.limit_s, limit_s);
     }
     bar_init(&bar, "compare", cmd_given(args, "quiet"));
     o->run.progress = bar_progress;

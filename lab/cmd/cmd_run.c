@@ -17,7 +17,7 @@
 #include "lab/real/real.h"
 #include "lab/scenario/series/series.h"
 
-enum { TEXT_MAX = 8192, SCENARIO_MAX = 2 * 1024 * 1024, LIMIT_S = 600 };
+enum { TEXT_MAX = 8192, SCENARIO_MAX = 2 * 1024 * 1024 };
 
 static const struct cmd_flag flags[] = {
     {"print", .help = "print the scenario, as --scenario reads it, instead of running it"},
@@ -146,9 +146,9 @@ static int exit_code(const struct scenario *scenario, const struct run_result *r
 static int run_one(const struct cmd_args *args, const struct cmd_target *target, struct run *r,
                    struct buf *error)
 {
-    struct trial trial = {.execute = execute, .ctx = r, .limit_s = LIMIT_S, .echo = true};
     struct run_result result = {0};
     struct scenario scenario;
+    struct trial trial = {.execute = execute, .ctx = r, .scenario = &scenario, .echo = true};
     int err = cmd_target_scenario(target, &scenario, error);
     if (err != OK) {
         return err;
@@ -157,7 +157,6 @@ static int run_one(const struct cmd_args *args, const struct cmd_target *target,
         real_fit_options(&scenario);
     }
     r->scenario = &scenario;
-    trial.limit_s += r->real == NULL ? 0 : (uint32_t) (scenario.length_us / 1000000);
     if (cmd_given(args, "print")) {
         scenario.engine = target->etcd != NULL ? NULL : scenario.engine; /* No script names etcd. */
         err = print_scenario(&scenario, error);

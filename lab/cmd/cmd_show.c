@@ -9,7 +9,7 @@
 #include "lab/cmd/trial.h"
 #include "lab/page/diagram.h"
 
-enum { LIMIT_S = 600, RECORDED_MAX = 4 * 1000 * 1000 };
+enum { RECORDED_MAX = 4 * 1000 * 1000 };
 
 static const struct cmd_flag flags[] = {
     {"html", 0, FLAG_TEXT, "FILE", .help = "write the diagram as a single HTML file"},
@@ -128,7 +128,7 @@ static int run(const struct cmd_args *args, struct buf *error)
     cmd_target_name(&target, name);
     o.opening = target.path == NULL; /* a script is about its faults; a seed has hundreds */
     struct work work = {&scenario, diagram_log_new(RECORDED_MAX)};
-    struct trial trial = {.execute = execute, .ctx = &work, .limit_s = LIMIT_S, .echo = true};
+    struct trial trial = {.execute = execute, .ctx = &work, .scenario = &scenario, .echo = true};
     err = work.log == NULL
               ? cmd_wrong(error, "no memory for the events of a run: %s", strerror(errno))
               : trial_run(&trial, &result, error);

@@ -15,7 +15,6 @@
 enum {
     SCENARIO_MAX = 2 * 1024 * 1024,
     TRIES_MAX = 1000000,
-    LIMIT_S = 120, /* of the first run */
     SHOWN_EVERY_US = 200 * 1000,
     LINE_EVERY_US = 10 * 1000000,
 };
@@ -180,7 +179,7 @@ static int run(const struct cmd_args *args, struct buf *error)
     if (err != OK) {
         return err;
     }
-    struct trial trial = {.scenario = &scenario, .limit_s = LIMIT_S};
+    struct trial trial = {.scenario = &scenario};
     err = trial_run(&trial, &j.first, error);
     if (err == OK && !j.first.red) {
         err = cmd_wrong(error, "the run is green: there is nothing to shrink");
@@ -189,7 +188,7 @@ static int run(const struct cmd_args *args, struct buf *error)
         (void) fprintf(stderr, "red: %s %s\n", j.first.property, j.first.text);
         j.last = j.first;
         /* A smaller run that takes much longer hangs. */
-        j.limit_s = (uint32_t) u64_min(LIMIT_S, 10 + 20 * trial.cpu_us / 1000000);
+        j.limit_s = (uint32_t) u64_min(trial.limit_s, 10 + 20 * trial.cpu_us / 1000000);
         err = shrink(&scenario, &target, &j, cmd_text(args, "output"), error);
     }
     scenario_release(&scenario);

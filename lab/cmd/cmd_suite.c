@@ -12,7 +12,7 @@
 #include "lab/compare/library.h"
 
 #define TRIALS 3
-enum { LIMIT_S = 600, ERROR_MAX = 600 };
+enum { ERROR_MAX = 600 };
 
 static const char *const SCRIPTS[] = {
     "watch-after-compaction", "impatient",    "kill-under-load", "single-power",
@@ -54,9 +54,7 @@ static void execute(void *ctx, struct run_result *ret)
 /* A trial without a verdict does not end the search, but keeps the script from being green. */
 static enum verdict run_trials(struct suite *s, struct buf *error)
 {
-    struct trial trial = {.execute = execute,
-                          .ctx = s,
-                          .limit_s = LIMIT_S + (uint32_t) (s->scenario.length_us / 1000000)};
+    struct trial trial = {.execute = execute, .ctx = s, .scenario = &s->scenario};
     struct run_result r;
     char why_void[sizeof r.unmet] = "";
     uint32_t voids = 0;

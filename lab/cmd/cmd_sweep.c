@@ -16,7 +16,6 @@ enum {
 };
 
 #define SEEDS_DEFAULT 300
-#define RUN_LIMIT_S 300
 
 static const struct cmd_flag flags[] = {
     {"engine", 'e', FLAG_TEXT, "ENGINE",
@@ -29,8 +28,8 @@ static const struct cmd_flag flags[] = {
     CMD_NUMBER("jobs", 'j', 1, POOL_WORKERS_MAX, "parallel runs (one per core)"),
     {"until-red", .help = "stop at the first red run"},
     CMD_NUMBER("run-limit", 0, 1, 86400,
-               "a run is red after this many seconds, not counting waits for a CPU (" HELP_NUMBER(
-                   RUN_LIMIT_S) ")"),
+               "stop a run after this many seconds, not counting waits for a CPU (" HELP_NUMBER(
+                   POOL_LIMIT_S) ")"),
     {"resume", 0, FLAG_TEXT, "FILE",
      .help = "save progress in this file, and resume from it after an interruption; --seeds, "
              "--seconds and --jobs may change in between"},
@@ -84,7 +83,7 @@ static int parse_options(const struct cmd_args *args, struct sweep_options *o, s
         .seeds = cmd_number(args, "seeds", timed ? UINT64_MAX : SEEDS_DEFAULT),
         .time_us = timed ? 1000000 * cmd_number(args, "seconds", 0) : UINT64_MAX,
         .jobs = (uint32_t) cmd_number(args, "jobs", pool_cores()),
-        .run_limit_s = (uint32_t) cmd_number(args, "run-limit", RUN_LIMIT_S),
+        .run_limit_s = (uint32_t) cmd_number(args, "run-limit", POOL_LIMIT_S),
         .until_red = cmd_given(args, "until-red"),
         .swarm = cmd_swarm(args),
         .resume = cmd_text(args, "resume"),

@@ -17,8 +17,6 @@
 #include "lab/cmd/trial.h"
 #include "lab/film/film.h"
 
-enum { LIMIT_S = 600 };
-
 struct take {
     char name[CMD_NAME_MAX];
     struct scenario scenario;
@@ -59,7 +57,7 @@ static int judge(struct screening *s, const struct cmd_target *target, struct bu
     }
     s->count++;
     cmd_target_name(target, t->name);
-    struct trial trial = {.scenario = &t->scenario, .limit_s = LIMIT_S, .echo = true};
+    struct trial trial = {.scenario = &t->scenario, .echo = true};
     err = trial_run(&trial, &t->result, error);
     s->end_us = u64_max(s->end_us, t->result.virtual_us);
     if (t->result.red && (s->red == NULL || violation_us(t) < violation_us(s->red))) {
@@ -77,7 +75,7 @@ static void execute(void *take, struct run_result *ret_result)
 /* Records the window, and narrows it to what has fitted. */
 static int record(struct screening *s, struct take *t, bool keeps_end, struct buf *error)
 {
-    struct trial trial = {.execute = execute, .ctx = t, .limit_s = LIMIT_S};
+    struct trial trial = {.execute = execute, .ctx = t, .scenario = &t->scenario};
     struct run_result result;
     t->window = s->window;
     t->tape = tape_new(s->options->tape_max, keeps_end);

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "lab/cmd/cmd.h"
 #include "lab/real/evidence/crash_cause.h"
@@ -99,6 +100,10 @@ static void ended(void *ctx, const struct pool_end *end)
 int trial_run(struct trial *t, struct run_result *ret_result, struct buf *error)
 {
     struct attempt a = {.trial = t, .result = pool_slots(1, sizeof *a.result)};
+    ASSERT(t->limit_s != 0 || t->scenario != NULL);
+    if (t->limit_s == 0) {
+        t->limit_s = pool_limit_s(t->scenario->length_us);
+    }
     const struct pool_options pool = {
         .workers = 1, .limit_s = t->limit_s, .isolated = true, .ended = ended, .ctx = &a};
     if (a.result == NULL) {

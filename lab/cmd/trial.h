@@ -20,7 +20,7 @@ struct trial {
     void (*execute)(void *ctx, struct run_result *ret_result);
     void *ctx;
     const struct scenario *scenario;
-    uint32_t limit_s; /* of real time: a run that takes longer is red */
+    uint32_t limit_s; /* of real time; 0: pool_limit_s of the scenario's length */
     bool echo;        /* trial_run copies the child's stderr to ours at the end */
     uint64_t cpu_us;  /* after the end: what it cost on one core */
 };

@@ -28,6 +28,7 @@ enum {
     WAIT_MS = TIME_USED_SAMPLE_US / 1000,
     CHUNK_MAX = 256,
     CHUNKS_EACH = 32,
+    SLACK_S = 600, /* A run needs this time to start, to settle and to be checked. */
     DONE = 77, /* how a child ends: nothing else in it, not even exit(0), does so */
 };
 
@@ -52,6 +53,11 @@ struct pool {
     void *ctx;
     struct worker workers[POOL_WORKERS_MAX];
 };
+
+uint32_t pool_limit_s(uint64_t length_us)
+{
+    return (uint32_t) u64_max(POOL_LIMIT_S, SLACK_S + length_us / 1000000);
+}
 
 uint32_t pool_cores(void)
 {

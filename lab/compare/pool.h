@@ -38,7 +38,13 @@ struct pool_options {
     void *ctx;
 };
 
-enum { POOL_WORKERS_MAX = 256, POOL_CORES_MAX = 64, POOL_LIMIT_S = 300 };
+enum { POOL_WORKERS_MAX = 256, POOL_CORES_MAX = 64 };
+
+#define POOL_LIMIT_S 900
+
+/* Returns the time limit for a run of a script with this length, simulated or real. It is ten
+ * minutes more than the length, and at least POOL_LIMIT_S. */
+uint32_t pool_limit_s(uint64_t length_us);
 
 /* Shared memory, zeroed: `count` slots of `size` bytes. NULL: there is not so much. */
 void *pool_slots(uint64_t count, size_t size);

@@ -73,3 +73,11 @@ TEST(test_pool_job_that_waits_for_a_cpu_is_not_late)
     assert_int_equal(sched_setaffinity(0, sizeof all, &all), 0);
     assert_int_equal(outcomes.finished, CROWD);
 }
+
+TEST(test_pool_limit_follows_the_length_of_the_script)
+{
+    const uint64_t minute_us = 60 * 1000000;
+    assert_int_equal(pool_limit_s(1000), 15 * 60);
+    assert_int_equal(pool_limit_s(30 * minute_us), 40 * 60);
+    assert_int_equal(pool_limit_s(24 * 60 * minute_us), (24 * 60 + 10) * 60);
+}
