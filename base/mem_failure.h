@@ -5,7 +5,7 @@
 #define SYNOD_BASE_MEM_FAILURE_H
 
 /* `end` runs after the error message, and must not allocate. If it returns, the process aborts.
- * Only a main may call this, before it starts a thread. */
+ * Only a main or a forked child may call this, before it starts a thread. */
 void mem_on_failure(void (*end)(void));
 
 #endif

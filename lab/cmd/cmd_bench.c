@@ -78,6 +78,10 @@ static int measure(const struct cmd_args *args, const struct engine_ops *engine,
     if (err != OK) {
         return err;
     }
+    if (r.crashed || r.unfinished) { /* There is nothing to measure. */
+        (void) printf("%s, %s: %s\n", engine_name(engine), runs[faults], r.text);
+        return CMD_RED;
+    }
     double core = (double) u64_max(trial.cpu_us, 1) / 1e6;
     double virtual = (double) u64_max(r.virtual_us, 1) / 1e6;
     const double values[] = {virtual,

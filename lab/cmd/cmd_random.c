@@ -1,8 +1,9 @@
 /*
  * cmd_random.c - see cmd_random.h.
  *
- * The runs happen in child processes, so that a failed assertion or an endless loop is a red run
- * too. A red run is then repeated to print its steps.
+ * The runs happen in child processes, so that a failed assertion or an endless loop fails only its
+ * run, which is then repeated to print its steps. A run has no script and takes milliseconds, so
+ * BATCH_LIMIT_S only has to end such a loop.
  */
 #include "lab/cmd/cmd_random.h"
 
@@ -54,8 +55,10 @@ static void print_summary(const struct search *s, uint64_t first, uint64_t cpu_u
            r->steps, r->commits, r->events[TRACE_READ_READY], r->events[TRACE_BECAME_LEADER],
            r->events[TRACE_BEGIN], r->events[TRACE_INSTALL]);
     if (s->verdict.red) {
-        printf("\nVIOLATION in seed %" PRIu64 ": %s\n", s->seed,
-               r->violation[0] != '\0' ? r->violation : s->verdict.text);
+        bool violated = r->violation[0] != '\0';
+        printf("\n%s in seed %" PRIu64 ": %s\n",
+               violated || s->verdict.crashed ? "VIOLATION" : "NO VERDICT", s->seed,
+               violated ? r->violation : s->verdict.text);
         printf(
             "Its steps are above, and docs/internals/properties.md has the rules. To repeat it:\n");
         printf("%s explore --random --engine %s --seed %" PRIu64 " --runs 1\n", cmd_program(), name,

@@ -349,8 +349,8 @@ const struct cmd cmd_run = {
              "`require` line is void: it violated no property, but did not test what it\n"
              "should.\n"
              "\n"
-             "Exit codes: 0 green; 1 red; 2 usage error, bad input or setup, or a run that is\n"
-             "void or whose history could not be checked.\n",
+             "Exit codes: 0 green; 1 red, or the run did not finish; 2 usage error, bad input\n"
+             "or setup, or a run that is void or whose history could not be checked.\n",
     .flags = {cmd_target_flags, cmd_swarm_flags, flags},
     .words_max = 1,
     .words = WORD_SCRIPT,

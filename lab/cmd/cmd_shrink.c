@@ -185,7 +185,8 @@ static int run(const struct cmd_args *args, struct buf *error)
         err = cmd_wrong(error, "the run is green: there is nothing to shrink");
     }
     if (err == OK) {
-        (void) fprintf(stderr, "red: %s %s\n", j.first.property, j.first.text);
+        (void) fprintf(stderr, "%s: %s %s\n", j.first.unfinished ? "no verdict" : "red",
+                       j.first.property, j.first.text);
         j.last = j.first;
         /* A smaller run that takes much longer hangs. */
         j.limit_s = (uint32_t) u64_min(trial.limit_s, 10 + 20 * trial.cpu_us / 1000000);

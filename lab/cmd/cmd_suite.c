@@ -72,6 +72,9 @@ static enum verdict run_trials(struct suite *s, struct buf *error)
                             run_is_void(&r) ? r.unmet
                             : answered == 0 ? "no call was answered"
                                             : RUN_UNDECIDED_TEXT);
+        } else if (r.unfinished) {
+            (void) printf("no verdict in trial %u: %s\n", i, r.text);
+            return VERDICT_RED;
         } else if (!run_as_expected(&s->scenario, &r)) {
             (void) printf("RED in trial %u\n    %s%s", i, r.property,
                           r.property[0] == '\0' ? "" : " ");

@@ -136,7 +136,9 @@ static void describe(const struct screening *s, struct buf *note)
     uint64_t to_us = u64_min(w->to_us, u64_max(s->end_us, s->takes[0].tape->to_us));
     for (const struct take *t = s->takes; t < s->takes + s->count; t++) {
         const char *engine = s->count == 1 ? "" : engine_name(t->scenario.engine);
-        if (t->result.red && violation_us(t) == UINT64_MAX) {
+        if (t->result.unfinished) {
+            ERR_IGNORE(buf_printf(note, "%s has no verdict: %s. ", t->name, t->result.text));
+        } else if (t->result.red && violation_us(t) == UINT64_MAX) {
             ERR_IGNORE(buf_printf(note, "The run of %s crashes after the end of the replay. ",
                                   t->name));
         } else if (t->result.only_missed) {
@@ -201,7 +203,7 @@ static void write_json(const struct screening *s, struct bytes note, struct json
     json_begin_array(j, "runs");
     for (const struct take *t = s->takes; t < s->takes + s->count; t++) {
         json_begin_object(j, NULL);
-        if (t->result.red && violation_us(t) <= t->tape->to_us) {
+        if (t->result.red && !t->result.unfinished && violation_us(t) <= t->tape->to_us) {
             json_begin_object(j, "violation");
             json_u64(j, "time", violation_us(t));
             json_text(j, "property", bytes_str(property_of(t)));

@@ -252,7 +252,7 @@ static void print_reproduce(const struct story *story, const struct run_result *
                     story->tls ? " --tls" : "", story->store != NULL ? " --store " : "",
                     story->store != NULL ? story->store : ""); /* it fits */
     print_command(story, "  reproduce  ", "run", flags, out);
-    if (r->red && !story->real && !story->target->classic) {
+    if (r->red && !r->unfinished && !story->real && !story->target->classic) {
         print_command(story, "  shrink     ", "shrink", "", out);
         print_command(story, "  film       ", "play", "", out);
     }
@@ -279,6 +279,7 @@ static const struct {
 } UNEXPECTED[RUN_OUTCOMES] = {
     [OUTCOME_GREEN] = {"RED  ", NULL}, /* Only a control is wrong when it is green. */
     [OUTCOME_VOID] = {"VOID ", "the script's requirements were not met"},
+    [OUTCOME_UNFINISHED] = {"RED  ", "the run did not finish"},
     [OUTCOME_MISSED] = {"RED  ", "safe, but an expectation was missed"},
     [OUTCOME_UNDECIDED] = {"VOID ", RUN_UNDECIDED_TEXT},
     [OUTCOME_STUCK] = {"RED  ", "a property was violated"},
@@ -295,13 +296,24 @@ static const char *summary(const struct scenario *s, const struct run_result *r)
         return r->unchecked[0] != '\0' ? "safe, but an expectation was not checked"
                                        : "every check passed";
     }
-    if (s->expect_red && (outcome == OUTCOME_GREEN || r->red)) {
+    if (s->expect_red && (outcome == OUTCOME_GREEN || outcome_is_red(outcome))) {
         return "it was expected to violate a property";
     }
     if (outcome == OUTCOME_MISSED && r->counts[COUNT_UNDECIDED] > 0) {
         return "an expectation was missed";
     }
-    return UNEXPECTED[outcome].summary;
+    return r->crashed ? "the run crashed" : UNEXPECTED[outcome].summary;
+}
+
+/* A run whose process has died has left no statistics. */
+static void print_death(const struct story *story, const struct run_result *r, FILE *out)
+{
+    violation_print(r->text, fprintf(out, "  what       "), out);
+    if (r->unfinished) {
+        (void) fprintf(out, "  note       this is no verdict on the engine; to need less time and "
+                            "memory,\n             " RUN_UNFINISHED_ADVICE "\n");
+    }
+    print_reproduce(story, r, out);
 }
 
 void story_print(const struct story *story, const struct run_result *r, FILE *out)
@@ -317,6 +329,11 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
         (void) fprintf(out, "green  %s  trace %016" PRIx64 "%s%s%s%s\n", name, r->trace_hash,
                        r->red ? "  red as expected: " : "", r->red ? r->property : "",
                        r->unchecked[0] != '\0' ? "  not checked: " : "", r->unchecked);
+        return;
+    }
+    if (r->crashed || r->unfinished) {
+        (void) fprintf(out, "%s  %s: %s\n", verdict, name, summary(s, r));
+        print_death(story, r, out);
         return;
     }
     uint32_t members = scenario_founders(s);

@@ -118,7 +118,12 @@ static void ended(void *ctx, const struct pool_end *end)
         r->err = cmd_wrong(r->error, "cannot start a run: %s", strerror(end->start_errno));
         return;
     }
-    trial_judge(end, s->options->run_limit_s, &slot->result);
+    trial_judge(end, &slot->result);
+    if (slot->result.unfinished) {
+        char *text = slot->result.text;
+        (void) snprintf(text + strlen(text), sizeof slot->result.text - strlen(text), "; %s",
+                        end->late ? "unless it hangs, raise --run-limit" : "try fewer --jobs");
+    }
     slot->done = true;
     slot->job = s->resumed + end->job;
     slot->cpu_us = end->cpu_us;

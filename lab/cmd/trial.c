@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -33,31 +32,19 @@ static void telling_line(int fd, char *text, size_t size)
     (void) snprintf(text, size, "%.*s", (int) line.size, (const char *) line.data);
 }
 
-void trial_judge(const struct pool_end *end, uint32_t limit_s, struct run_result *result)
+void trial_judge(const struct pool_end *end, struct run_result *result)
 {
-    char how[96];
-    char said[512];
-    int status = end->status;
+    char how[128];
+    char said[512] = "";
     if (end->finished) {
         return;
     }
-    if (end->late) {
-        (void) snprintf(how, sizeof how, "did not finish within %u s of real time", limit_s);
-    } else if (WIFSIGNALED(status)) {
-#ifdef __GLIBC__
-        const char *name = sigabbrev_np(WTERMSIG(status));
-        (void) snprintf(how, sizeof how, "the process was killed by SIG%s",
-                        name == NULL ? "?" : name);
-#else
-        (void) snprintf(how, sizeof how, "the process was killed by signal %d", WTERMSIG(status));
-#endif
-    } else {
-        (void) snprintf(how, sizeof how, "the process exited with status %d",
-                        WEXITSTATUS(status));
+    const bool crashed = pool_end_is_crash(end);
+    *result = (struct run_result) {.red = true, .crashed = crashed, .unfinished = !crashed};
+    pool_end_text(end, how, sizeof how);
+    if (crashed || end->late) {
+        telling_line(end->errors_fd, said, sizeof said);
     }
-    telling_line(end->errors_fd, said, sizeof said);
-    memset(result, 0, sizeof *result);
-    result->red = true;
     (void) snprintf(result->text, sizeof result->text, "%s%s%s", how, said[0] == '\0' ? "" : ": ",
                     said);
 }
@@ -90,7 +77,7 @@ static void ended(void *ctx, const struct pool_end *end)
     a->start_errno = end->start_errno;
     if (end->start_errno == 0) {
         a->trial->cpu_us = end->cpu_us;
-        trial_judge(end, a->trial->limit_s, a->result);
+        trial_judge(end, a->result);
         if (a->trial->echo) {
             copy_errors(end->errors_fd);
         }

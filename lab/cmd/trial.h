@@ -1,8 +1,8 @@
 /*
  * trial.h - a run in a process of its own.
  *
- * A run that dies by a signal (an ASSERT of the product, a sanitizer) or that does not come to an
- * end is then a red run of its seed and not the end of the program. Nothing leaks from one run into
+ * A run that crashes (an ASSERT of the product, a sanitizer), or that runs out of time or memory,
+ * is then a failed run of its seed and not the end of the program. Nothing leaks from one run into
  * the next. What the process writes to stderr is kept until the end.
  */
 #ifndef SYNOD_LAB_CMD_TRIAL_H
@@ -26,7 +26,7 @@ struct trial {
 };
 
 /* If the process of a run did not finish, replaces *result by a red one that says how it died. */
-void trial_judge(const struct pool_end *end, uint32_t limit_s, struct run_result *result);
+void trial_judge(const struct pool_end *end, struct run_result *result);
 
 /* Runs it to its end. Errors: ERR_IO, with a line. */
 MUST_USE int trial_run(struct trial *t, struct run_result *ret_result, struct buf *error);

@@ -163,15 +163,19 @@ static void survey(struct comparison *c, struct compare_cell *cell)
         const struct outcome *trial = experiment_outcome(&c->e, cell->first + i);
         struct measured *m = trial->more;
         m->seed = seed_of(&input, i); /* also where the process died before it could say */
-        if (!trial->done) {
-            m->outcome = c->stopped ? OUTCOME_SKIPPED : OUTCOME_DIED;
+        if (!trial->done && c->stopped) {
+            m->outcome = OUTCOME_SKIPPED;
+        } else if (!trial->done) {
+            m->outcome = pool_end_is_crash(&trial->end) ? OUTCOME_CRASHED : OUTCOME_UNFINISHED;
+            pool_end_text(&trial->end, m->text, sizeof m->text);
+            cell->cut_short += m->outcome == OUTCOME_UNFINISHED;
         }
         if (m->outcome == OUTCOME_SKIPPED) {
             cell->skipped++;
             cell->why_skipped = trial->done ? m->text : "interrupted";
             continue;
         }
-        if (m->outcome == OUTCOME_DIED) {
+        if (outcome_has_died(m->outcome)) {
             cell->broken++;
         } else {
             count_trial(cell, m);
@@ -297,7 +301,8 @@ const char *compare_outcome_word(enum run_outcome outcome)
         [OUTCOME_SKIPPED] = "skipped",     [OUTCOME_GREEN] = "green",
         [OUTCOME_VOID] = "void",           [OUTCOME_MISSED] = "red",
         [OUTCOME_UNDECIDED] = "undecided", [OUTCOME_STUCK] = "red",
-        [OUTCOME_VIOLATED] = "red",        [OUTCOME_DIED] = "died",
+        [OUTCOME_VIOLATED] = "red",        [OUTCOME_CRASHED] = "died",
+        [OUTCOME_UNFINISHED] = "died",
     };
     return words[outcome];
 }
@@ -323,17 +328,22 @@ void compare_verdict(const struct compare_cell *cell, char text[COMPARE_VERDICT_
         }
     } else {
         uint32_t also_void = wrong->outcome == OUTCOME_VOID ? 0 : cell->voids;
+        uint32_t also_cut = wrong->outcome == OUTCOME_UNFINISHED ? 0 : cell->cut_short;
         const char *word = compare_outcome_word(wrong->outcome);
         if (wrong->outcome == OUTCOME_GREEN || outcome_is_red(wrong->outcome)) {
             word = control ? "not red as expected" : "RED";
         }
         *ret_tone = TONE_BAD;
         (void) snprintf(text, COMPARE_VERDICT_MAX, "%s %u/%u (%s%sseed %" PRIu64 ")", word,
-                        cell->wrong - also_void, trials, wrong->property,
+                        cell->wrong - also_void - also_cut, trials, wrong->property,
                         wrong->property[0] == '\0' ? "" : ", ", wrong->seed);
         if (also_void > 0) {
             size_t used = strlen(text);
             (void) snprintf(text + used, COMPARE_VERDICT_MAX - used, ", %u void", also_void);
+        }
+        if (also_cut > 0) {
+            size_t used = strlen(text);
+            (void) snprintf(text + used, COMPARE_VERDICT_MAX - used, ", %u died", also_cut);
         }
     }
 }

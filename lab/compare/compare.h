@@ -49,6 +49,7 @@ struct compare_cell {
     uint32_t count; /* done: neither skipped nor broken */
     uint32_t skipped;
     uint32_t broken; /* the process of the trial died, or there was no trial */
+    uint32_t cut_short; /* the broken trials that have not crashed: OUTCOME_UNFINISHED */
     uint32_t red;
     uint32_t wrong; /* not as the script expects, see outcome_is_expected; broken ones too */
     uint32_t undecided;

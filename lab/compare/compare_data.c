@@ -78,7 +78,7 @@ static void put_measure(struct json *j, const struct comparison *c, const struct
     json_begin_array(j, "samples");
     for (uint32_t i = 0; i < c->options->run.trials; i++) {
         const struct measured *m = compare_trial(c, cell, i);
-        if (m->outcome != OUTCOME_SKIPPED && m->outcome != OUTCOME_DIED) {
+        if (m->outcome != OUTCOME_SKIPPED && !outcome_has_died(m->outcome)) {
             json_double(j, NULL, m->outcome == OUTCOME_VOID ? NAN : m->values[measure]);
         }
     }
@@ -167,7 +167,7 @@ static void put_run(struct json *j, const struct comparison *c, const struct com
     put_text(j, "property", m->property);
     put_text(j, "text", m->text);
     put_command(j, compare_trial_command(c->options, cell->script, cell->engine, m->seed));
-    if (drawn && m->outcome != OUTCOME_DIED && !c->options->run.real) {
+    if (drawn && !outcome_has_died(m->outcome) && !c->options->run.real) {
         put_diagram(j, cell, m->seed);
     }
 }
@@ -224,7 +224,7 @@ static void put_while_serving(struct json *j, const struct comparison *c,
                               const struct compare_cell *cell)
 {
     const struct measured *m = compare_trial(c, cell, 0);
-    if (m->outcome == OUTCOME_SKIPPED || m->outcome == OUTCOME_DIED) {
+    if (m->outcome == OUTCOME_SKIPPED || outcome_has_died(m->outcome)) {
         return;
     }
     json_begin_object(j, "while_serving");
@@ -363,7 +363,7 @@ static void csv_trial(const struct comparison *c, const struct compare_cell *cel
                       const struct measured *m, FILE *out)
 {
     bool skipped = m->outcome == OUTCOME_SKIPPED;
-    bool ended = !skipped && m->outcome != OUTCOME_DIED;
+    bool ended = !skipped && !outcome_has_died(m->outcome);
     bool expected = outcome_is_expected(&cell->script->scenario, m->outcome, m->property);
     csv_text(cell->script->name, out);
     (void) fprintf(out, ",%s,%s,%" PRIu64 ",%s,%s,%s",

@@ -243,7 +243,6 @@ static const char *why_wrong(const struct measured *m)
     static const char *const texts[RUN_OUTCOMES] = {
         [OUTCOME_GREEN] = "expected red, came out green",
         [OUTCOME_UNDECIDED] = RUN_UNDECIDED_TEXT,
-        [OUTCOME_DIED] = "the run crashed or timed out",
     };
     return texts[m->outcome] != NULL ? texts[m->outcome] : m->text;
 }
@@ -260,6 +259,10 @@ static void print_reds(const struct comparison *c, FILE *out)
         (void) fprintf(out, "\n%s on %s: %s ", cell->script->name, engine_name(cell->engine),
                        m->outcome == OUTCOME_VOID ? "VOID" : m->property);
         violation_print(why_wrong(m), 2, out);
+        if (m->outcome == OUTCOME_UNFINISHED) {
+            (void) fprintf(out, "  To need less time and memory, %s.\n%s", RUN_UNFINISHED_ADVICE,
+                           c->options->run.real ? "" : "  Fewer --jobs also need less memory.\n");
+        }
         (void) fprintf(out, "  %s\n", command);
         free(command);
         for (uint32_t k = 0; k < c->options->run.trials; k++) {

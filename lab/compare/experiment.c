@@ -12,7 +12,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "lab/compare/pool.h"
 #include "lab/support/stats.h"
 
 enum {
@@ -135,14 +134,26 @@ static void run_trial(void *ctx, uint64_t i, void *slot)
     o->done = true;
 }
 
+static void note_end(void *ctx, const struct pool_end *end)
+{
+    experiment_outcome(ctx, end->job)->end = *end;
+}
+
+static bool report_progress(void *ctx, uint64_t done, uint64_t total)
+{
+    const struct experiment *e = ctx;
+    return e->options->progress == NULL || e->options->progress(e->options->ctx, done, total);
+}
+
 int experiment_run(struct experiment *e)
 {
     bool alone = e->kind->real && e->options->real;
     const struct pool_options pool = {.workers = alone ? 1 : e->options->workers,
                                       .chunk = e->options->chunk,
                                       .limit_s = e->options->limit_s,
-                                      .progress = e->options->progress,
-                                      .ctx = e->options->ctx};
+                                      .ended = note_end,
+                                      .progress = report_progress,
+                                      .ctx = e};
     e->slots = pool_slots(e->trials, slot_size(e));
     if (e->slots == NULL) {
         return ERR_LIMIT;

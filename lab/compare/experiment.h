@@ -17,6 +17,7 @@
 #define SYNOD_LAB_COMPARE_EXPERIMENT_H
 
 #include "base/buf.h"
+#include "lab/compare/pool.h"
 #include "lab/page/plot.h"
 #include "lab/page/table.h"
 #include "lab/scenario/scenario.h"
@@ -39,6 +40,7 @@ struct outcome {
     uint64_t seed;
     uint32_t number;   /* of the trials of its setting, from 0 */
     bool done;         /* false: its process died */
+    struct pool_end end; /* How the process ended. Only the first trial of a chunk has this. */
     bool misplaced;    /* its leader was not where the setting wants it: the trial does not count */
     double weight;     /* in means: how many cases the trial stands for */
     char failure[160]; /* the property that was violated; "": none */

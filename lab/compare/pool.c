@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,6 +23,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/mem_failure.h"
 #include "lab/compare/time_used.h"
 
 enum {
@@ -30,6 +32,7 @@ enum {
     CHUNKS_EACH = 32,
     SLACK_S = 600, /* A run needs this time to start, to settle and to be checked. */
     DONE = 77, /* how a child ends: nothing else in it, not even exit(0), does so */
+    NO_MEMORY = 78,
 };
 
 struct worker {
@@ -61,8 +64,51 @@ uint32_t pool_limit_s(uint64_t length_us)
 
 uint32_t pool_cores(void)
 {
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    return cores < 1 ? 1 : (uint32_t) u64_min((uint64_t) cores, POOL_CORES_MAX);
+    cpu_set_t cores;
+    if (sched_getaffinity(0, sizeof cores, &cores) != 0) {
+        return POOL_CORES_MAX; /* The machine has more cores than the set can hold. */
+    }
+    return (uint32_t) u64_min((uint64_t) CPU_COUNT(&cores), POOL_CORES_MAX);
+}
+
+bool pool_end_is_crash(const struct pool_end *end)
+{
+    if (end->finished || end->late || end->start_errno != 0) {
+        return false;
+    }
+    if (WIFEXITED(end->status)) {
+        return WEXITSTATUS(end->status) != NO_MEMORY;
+    }
+    const int number = WTERMSIG(end->status);
+    return number == SIGABRT || number == SIGSEGV || number == SIGBUS || number == SIGFPE ||
+           number == SIGILL || number == SIGTRAP;
+}
+
+void pool_end_text(const struct pool_end *end, char *text, size_t size)
+{
+    ASSERT(!end->finished);
+    if (end->start_errno != 0) {
+        (void) snprintf(text, size, "did not finish, because no process could be started: %s",
+                        strerror(end->start_errno));
+    } else if (end->late) {
+        (void) snprintf(text, size, "did not finish within %u s of real time", end->limit_s);
+    } else if (WIFSIGNALED(end->status)) {
+        const int number = WTERMSIG(end->status);
+        char name[24];
+        (void) snprintf(name, sizeof name, "signal %d", number);
+#ifdef __GLIBC__
+        if (sigabbrev_np(number) != NULL) {
+            (void) snprintf(name, sizeof name, "SIG%s", sigabbrev_np(number));
+        }
+#endif
+        (void) snprintf(text, size, "the process was killed by %s%s%s", name,
+                        pool_end_is_crash(end) ? "" : " and did not finish",
+                        number == SIGKILL ? ", perhaps for lack of memory" : "");
+    } else if (WEXITSTATUS(end->status) == NO_MEMORY) {
+        (void) snprintf(text, size, "did not finish, because memory ran out");
+    } else {
+        (void) snprintf(text, size, "the process exited with status %d", WEXITSTATUS(end->status));
+    }
 }
 
 void *pool_slots(uint64_t count, size_t size)
@@ -94,12 +140,18 @@ static void isolate(int errors_fd)
     (void) dup2(errors_fd, STDERR_FILENO);   /* on failure it is seen, nothing worse */
 }
 
+static void exit_without_memory(void)
+{
+    _exit(NO_MEMORY);
+}
+
 static _Noreturn void be_worker(const struct pool *p, const struct worker *w, pid_t parent)
 {
     /* A job without somebody who waits for it is of no use, however the parent ended. */
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent) {
         _exit(3);
     }
+    mem_on_failure(exit_without_memory); /* Otherwise it would abort, like a failed assertion. */
     if (p->options->isolated) {
         isolate(w->errors_fd);
     }
@@ -184,6 +236,7 @@ static void wait_for_one(struct pool *p)
         bool ended = fds[i].revents != 0;
         if (ended || time_used_sample(&w->time, uv_hrtime() / 1000) > limit_s * 1000000ULL) {
             struct pool_end end = reap(w, !ended);
+            end.limit_s = limit_s;
             p->done += end.finished ? w->jobs : 0;
             release(p, w, &end);
         }

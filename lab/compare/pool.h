@@ -16,6 +16,7 @@ struct pool_end {
     int start_errno; /* not 0: the process could not be started, and the rest is unset */
     bool finished;   /* all its jobs returned */
     bool late;       /* it was killed after limit_s */
+    uint32_t limit_s;
     int status;      /* as waitpid gives it */
     uint64_t cpu_us;
     int errors_fd; /* with `isolated`, a file with what it wrote to stderr; open during the call */
@@ -56,7 +57,15 @@ void pool_slots_free(void *slots, uint64_t count, size_t size); /* NULL is legal
 bool pool_run(const struct pool_options *options, uint64_t count, size_t size, void *slots,
               void (*job)(void *ctx, uint64_t i, void *slot), void *ctx);
 
-/* Cores of this machine, at most POOL_CORES_MAX. */
+/* Returns whether the job's own code has ended the process, as a failed assertion does. Otherwise a
+ * process that has not finished lacked time or memory, or was killed from outside. */
+bool pool_end_is_crash(const struct pool_end *end);
+
+/* Says what has happened to a process that has not finished. Unless it has crashed, the text has
+ * the words "did not finish", which scripts look for. */
+void pool_end_text(const struct pool_end *end, char *text, size_t size);
+
+/* Returns how many cores this process may use, at most POOL_CORES_MAX. */
 uint32_t pool_cores(void);
 
 #endif

@@ -70,8 +70,11 @@ static bool changes_engine(const struct measured *m)
 struct ranking_obstacle ranking_obstacle(const struct comparison *c,
                                          const struct compare_cell *cell)
 {
-    if (cell->wrong > cell->voids + cell->missed) {
+    if (cell->wrong > cell->voids + cell->missed + cell->cut_short) {
         return (struct ranking_obstacle) {"FAILED", "a trial went wrong"};
+    }
+    if (cell->cut_short > 0) {
+        return (struct ranking_obstacle) {"died", "a trial did not finish"};
     }
     if (cell->voids > 0) {
         return (struct ranking_obstacle) {"void", "a trial is void"};

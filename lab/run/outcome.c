@@ -7,6 +7,9 @@
 
 enum run_outcome run_outcome(const struct run_result *result)
 {
+    if (result->unfinished) {
+        return OUTCOME_UNFINISHED;
+    }
     if (result->red && result->only_missed) {
         return OUTCOME_MISSED;
     }

@@ -107,6 +107,9 @@ struct run_result {
     bool red;
     bool only_missed; /* It is red for its `expect` lines alone, and has passed every check. */
     bool only_stuck;  /* It is red for a lack of progress, and the answers until then were right. */
+    /* With either of these two, the run's process has died, and only `red` and `text` are set. */
+    bool crashed;    /* An assertion has failed, or the like. */
+    bool unfinished; /* It lacked time or memory, or was killed, which says nothing of an engine. */
     char property[8]; /* "R6"; "" when it is none of the table: a node that stopped for no reason
                          ... */
     char text[768];   /* one line */
@@ -164,6 +167,8 @@ static inline bool run_is_undecided(const struct run_result *result)
 #define RUN_FAULT_TEXT ". Last fault: "
 
 #define RUN_UNANSWERED_TEXT "no call that needs a quorum was answered"
+
+#define RUN_UNFINISHED_ADVICE "lower `length`, `clients`, `rate` or `value` in the script"
 
 #define RUN_UNDECIDED_TEXT                                                                         \
     "the linearizability checker gave up; use more keys, fewer clients or a shorter run"

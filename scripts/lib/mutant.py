@@ -40,7 +40,7 @@ def make(*words):
             return 127, f"the program {program} is missing; run: apt-get install {program}"
     with building:
         return run(["env", "-u", "MAKEFLAGS", "make", "-s", "--no-print-directory", "BUILD=release",
-                    f"-j{os.cpu_count() or 1}", *words], HANG_SECONDS)
+                    f"-j{len(os.sched_getaffinity(0))}", *words], HANG_SECONDS)
 
 
 class Mutant:

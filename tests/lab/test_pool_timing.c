@@ -81,3 +81,16 @@ TEST(test_pool_limit_follows_the_length_of_the_script)
     assert_int_equal(pool_limit_s(30 * minute_us), 40 * 60);
     assert_int_equal(pool_limit_s(24 * 60 * minute_us), (24 * 60 + 10) * 60);
 }
+
+TEST(test_pool_cores_are_those_that_the_process_may_use)
+{
+    cpu_set_t all;
+    cpu_set_t one;
+    CPU_ZERO(&one);
+    CPU_SET((size_t) sched_getcpu(), &one);
+    assert_int_equal(sched_getaffinity(0, sizeof all, &all), 0);
+    assert_int_equal(sched_setaffinity(0, sizeof one, &one), 0);
+    const uint32_t cores = pool_cores();
+    assert_int_equal(sched_setaffinity(0, sizeof all, &all), 0);
+    assert_int_equal(cores, 1);
+}

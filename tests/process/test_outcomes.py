@@ -2,8 +2,10 @@
 
 import csv
 import json
+import os
 import re
 import resource
+import signal
 import subprocess
 from pathlib import Path
 
@@ -36,7 +38,8 @@ OUTCOMES = {
     ),
     "stuck": (STUCK, "RED .*: a property was violated", RED, "RED 1/1 (R11, seed 1)", "red", RED),
     "violated": (STALE, "RED .*: a property was violated", RED, "RED 1/1 (K1, seed 1)", "red", RED),
-    "died": (ENDLESS, "RED .*: a property was violated", RED, "died 1/1 (seed 1)", "died", RED),
+    "died": (ENDLESS, "RED .*: the run did not finish", RED, "died 1/1 (seed 1)", "died", RED),
+    "died-control": (ENDLESS + "expect red\n", "RED .*: the run did not finish", RED, "died 1/1 (seed 1)", "died", RED),
     "control": (
         STALE + "expect red K1\n",
         "green .*: red, as it should be",
@@ -62,7 +65,7 @@ def test_outcome_keeps_its_words_and_exit_codes(name):
     file = write("outcome.fault", "scenario 2\n" + script)
 
     def limit_cpu():
-        if script == ENDLESS:
+        if script.startswith(ENDLESS):
             resource.setrlimit(resource.RLIMIT_CPU, (1, 1))
 
     def sim(*words):
@@ -82,3 +85,72 @@ def test_outcome_keeps_its_words_and_exit_codes(name):
     assert ("void" in counted, "died" in counted) == (word == "void", word == "died")
     [row] = csv.DictReader(Path(path("outcome.csv")).read_text().splitlines())
     assert (row["verdict"], row["as_expected"]) == (word, "yes" if as_expected else "no")
+
+
+def without_memory(*words):
+    def limit():
+        resource.setrlimit(resource.RLIMIT_AS, (200 << 20, 200 << 20))
+
+    if "asan" in os.environ.get("BUILD_DIR", ""):
+        pytest.skip("ASan needs more address space")
+    command = [SIM, *words, "-e", "raft"]
+    return subprocess.run(command, capture_output=True, text=True, cwd=work, preexec_fn=limit, check=False)
+
+
+@pytest.mark.parametrize("control", ["", "expect red\n"])
+def test_a_run_without_memory_is_no_verdict(control):
+    file = write("large.fault", "clients 16 value 100KiB\n" + control)
+    advice = "(?s)did not finish, because memory ran out.*lower `length`"
+    said = expect(without_memory("run", file), RED, advice).stdout
+    assert not re.search("violate|calls|answered|trace hash", said), said
+    said = expect(without_memory("compare", file, "--trials", "1", "--no-output"), RED, advice).stdout
+    assert not re.search("FAILED|may have lost", said), said
+
+
+# This library makes each run end by the signal in FATE, or else block forever. The clock of the supervising process
+# then skips the time for which it would wait.
+FATE = r"""
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+static long now_ms;
+int prctl(int option, ...) {
+    if (getenv("FATE") != NULL) { signal(SIGSEGV, SIG_DFL); raise(atoi(getenv("FATE"))); }
+    for (;;) pause();
+}
+#ifdef SKIP
+int poll(struct pollfd *fds, nfds_t count, int ms) { now_ms += ms; return 0; }
+int clock_gettime(clockid_t id, struct timespec *t) {
+    *t = (struct timespec) {now_ms / 1000, now_ms % 1000 * 1000000};
+    return 0;
+}
+#endif
+"""
+
+
+def with_fate(fate, *words):
+    library = path("fate.so")
+    subprocess.run(["cc", "-shared", "-fPIC", *["-DSKIP"] * (fate is None), "-o", library, "-xc", "-"],
+                   input=FATE.encode(), check=True)
+    env = {**os.environ, "LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    if fate is not None:
+        env["FATE"] = str(int(fate))
+    return subprocess.run([SIM, *words, "-e", "raft"], capture_output=True, text=True, cwd=work, env=env, check=False)
+
+
+@pytest.mark.needs("cc")
+@pytest.mark.parametrize("fate", [signal.SIGABRT, signal.SIGSEGV])
+def test_a_crash_stays_red(fate):
+    file = write("calm.fault", CALM)
+    said = expect(with_fate(fate, "run", file), RED, f"^RED .*: the run crashed\n  what .* {fate.name}\n").stdout
+    assert "no verdict" not in said and "calls" not in said, said
+    expect(with_fate(fate, "compare", file, "--trials", "1", "--no-output"), RED, f"(?s){fate.name}.*1 run FAILED")
+
+
+@pytest.mark.needs("cc")
+@pytest.mark.parametrize("command", ["run", "run --real", "compare --trials 1", "compare --real --trials 1", "suite"])
+def test_the_time_limit_follows_the_script(command):
+    file = write("long.fault", "length 400s\n")
+    expect(with_fate(None, *command.split(), file), RED, "did not finish within 1000 s of real time")

@@ -22,7 +22,8 @@ struct safety {
     double writes, reads, lost; /* in the runs whose history was checked */
     uint32_t checked;           /* runs whose history was checked */
     uint32_t unlinearizable;
-    uint32_t failed;    /* runs that died, or ended at another violation */
+    uint32_t failed;    /* runs that crashed, or ended at another violation */
+    uint32_t cut_short; /* runs that lacked time or memory, or were killed */
     uint32_t unchecked; /* runs that were void or undecided */
     uint32_t missed;    /* checked runs that missed an `expect` line */
     uint32_t stuck;     /* runs that stopped making progress, without a wrong answer */
@@ -33,6 +34,8 @@ static void add_trial(struct safety *s, const struct measured *m)
     bool unlinearizable = m->outcome == OUTCOME_VIOLATED && strcmp(m->property, "K1") == 0;
     if (m->outcome >= OUTCOME_VIOLATED && !unlinearizable) {
         s->failed++;
+    } else if (m->outcome == OUTCOME_UNFINISHED) {
+        s->cut_short++;
     } else if (m->outcome == OUTCOME_VOID || m->undecided) {
         s->unchecked++;
     } else if (m->outcome == OUTCOME_STUCK) {
@@ -71,7 +74,7 @@ static const char *runs(uint32_t count)
 static void say_safety(const struct comparison *c, struct buf *out)
 {
     const struct safety s = safety_of(c);
-    const char *other = s.failed + s.stuck + s.unchecked > 0 ? "other " : "";
+    const char *other = s.failed + s.cut_short + s.stuck + s.unchecked > 0 ? "other " : "";
     char writes[TABLE_NUMBER_MAX];
     char reads[TABLE_NUMBER_MAX];
     char checked[TABLE_NUMBER_MAX];
@@ -85,6 +88,10 @@ static void say_safety(const struct comparison *c, struct buf *out)
     if (s.stuck > 0) {
         ERR_IGNORE(buf_printf(out, "%u %s FAILED to recover, but gave no wrong answer until then. ",
                               s.stuck, runs(s.stuck)));
+    }
+    if (s.cut_short > 0) {
+        text_add(out, "%u %s did not finish, which is no verdict on an engine. ", s.cut_short,
+                 runs(s.cut_short));
     }
     if (s.unchecked > 0) {
         ERR_IGNORE(buf_printf(out, "%u %s could not be judged. ", s.unchecked, runs(s.unchecked)));
