@@ -223,6 +223,49 @@ TEST(test_raft_stale_term_is_rejected)
     assert_false(granted(3));
 }
 
+/* R7: a reply to an append of an earlier term is about entries that may have been replaced. */
+TEST(test_raft_reply_of_an_older_term_commits_nothing)
+{
+    start_at(4);
+    elect(1);
+    make_durable();
+    say(2, RAFT_APPEND_REPLY, .epoch = 3, .last = 1);
+    assert_int_equal(status().commit, 0);
+}
+
+/* Raft figure 2: a leader's matchIndex is "reinitialized after election" (R7). */
+TEST(test_raft_leader_forgets_the_matches_of_its_earlier_term)
+{
+    start_with(5, (struct hard_state){0}, NULL);
+    elect(2);
+    assert_ok(propose(1));
+    assert_ok(propose(2));
+    make_durable();
+    acknowledge(2, 3);
+    say(3, RAFT_APPEND, .epoch = 2, WITH({1, 2, command(0)}));
+    make_durable();
+    elect(2);
+    make_durable();
+    assert_int_equal(log_last(e.log), 2);
+    acknowledge(3, 2);
+    assert_int_equal(status().commit, 0);
+    acknowledge(4, 2);
+    assert_int_equal(status().commit, 2);
+}
+
+/* Raft figure 2: a follower puts off its own election when it grants a vote, but not when it
+ * refuses one. Otherwise a candidate with a stale log could keep the others from standing (R11). */
+TEST(test_raft_refused_vote_does_not_reset_the_timer)
+{
+    start_with(3, (struct hard_state){.epoch = 1}, LOG(1));
+    for (uint64_t term = 2; term < 6 && status().role == ROLE_FOLLOWER; term++) {
+        vote_request(2, term, (struct log_pos){0, 0});
+        assert_false(granted(2));
+        pass(ELECTION_US / 2);
+    }
+    assert_int_equal(status().role, ROLE_CANDIDATE);
+}
+
 /* Raft 5.1: "If a candidate or leader discovers that its term is out of date, it immediately
  * reverts to follower state." */
 TEST(test_raft_leader_steps_down_at_a_higher_term)
