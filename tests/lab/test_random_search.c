@@ -75,3 +75,26 @@ TEST(test_random_search_notices_stale_and_stuck_reads)
         assert_memory_equal(r.violation, stuck ? "R11:" : "R9: ", 4);
     }
 }
+
+/* Only a replay can hand a node the same message before and after the node's restart. */
+TEST(test_random_search_delivers_old_messages_again_after_a_restart)
+{
+    bool repeated = false;
+    for (uint64_t seed = 1; seed <= 100 && !repeated; seed++) {
+        char *text = NULL;
+        size_t size = 0;
+        FILE *steps = open_memstream(&text, &size);
+        assert_true(random_run(engine, seed, steps, &(struct random_result) {0}));
+        assert_int_equal(fclose(steps), 0);
+        char *restart = strstr(text, "node 1 loses power");
+        char *copies = restart == NULL ? NULL : strstr(restart, "node 1 gets copies");
+        char *delivery = copies == NULL ? NULL : strstr(copies, "deliver ");
+        if (delivery != NULL) {
+            *restart = '\0';
+            delivery[strcspn(delivery, "\n")] = '\0';
+            repeated = strstr(delivery, "->1 ") != NULL && strstr(text, delivery) != NULL;
+        }
+        free(text);
+    }
+    assert_true(repeated);
+}
