@@ -3,6 +3,7 @@
  */
 #include "lab/play/play.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 
 #include "base/mem.h"
 #include "lab/play/play_internal.h"
+#include "lab/support/own_engine.h"
 
 enum { LINK_MAX = 64, LINK_HELD_IDLE_MAX = 2 };
 
@@ -75,6 +77,29 @@ static struct play_event *record(struct play *p, const struct trace_event *event
     return e;
 }
 
+/* A promise that a node gives itself crosses no link, so its sentence says what it reports. */
+static void add_own_report(const struct play *p, const struct trace_event *promise, char *text)
+{
+    const struct log *log = p->cluster->nodes[promise->node].engine.log;
+    bool all_slots = own_engine_kin(promise->engine) == ENGINE_MULTIPAXOS;
+    for (uint64_t i = promise->index; i <= (all_slots ? log_last(log) : promise->index); i++) {
+        const struct slot *s = log_slot(log, i);
+        char label[PLAY_LABEL_SIZE];
+        char ballot[PLAY_EPOCH_SIZE];
+        char report[PLAY_TEXT_SIZE];
+        if (s == NULL || s->state == SLOT_EMPTY) {
+            continue;
+        }
+        play_label(p, s->value, label);
+        play_epoch_text(promise->engine, s->epoch, ballot);
+        (void) snprintf(report, sizeof report, " Its slot %" PRIu64 " has %s, accepted in ballot %s.",
+                        i, label, ballot);
+        if (strlen(text) + strlen(report) < PLAY_TEXT_SIZE) {
+            memcpy(text + strlen(text), report, strlen(report) + 1);
+        }
+    }
+}
+
 static void on_trace(void *play, const struct trace_event *event)
 {
     struct play *p = play;
@@ -92,6 +117,9 @@ static void on_trace(void *play, const struct trace_event *event)
         char label[PLAY_LABEL_SIZE];
         play_label_crc(p, (uint32_t) event->hash, label);
         play_event_text(event, label, e->text);
+        if (event->kind == TRACE_PROMISE && event->to == event->node) {
+            add_own_report(p, event, e->text);
+        }
     }
 }
 
@@ -131,6 +159,9 @@ void play_say_packet(struct play *p, const struct test_packet *packet, enum trac
         play_travel_text(&event, words, text);
     }
     play_say(p, event, packet->id, "%s", text);
+    if (p->events_max > 0 && kind == TRACE_SEND && m->type == MSG_PAXOS_PROMISE) {
+        p->events[(p->events_count - 1) % p->events_max].reports = m->entries_count > 0;
+    }
 }
 
 /* Messages. */

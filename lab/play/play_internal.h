@@ -117,6 +117,7 @@ struct play_event {
     uint32_t id;
     bool leads;    /* its node does */
     bool violated; /* a rule was broken before it */
+    bool reports;  /* It is the sending of a promise that reports accepted values. */
     char text[PLAY_TEXT_SIZE];
 };
 

@@ -9,6 +9,7 @@
 
 #include "base/diag.h"
 #include "base/text/unicode.h"
+#include "consensus/mark.h"
 #include "lab/play/play_internal.h"
 
 struct guard {
@@ -67,6 +68,8 @@ static bool is_notable(const struct trace_event *e)
     case TRACE_BECAME_FOLLOWER:
     case TRACE_START:
         return false;
+    case TRACE_MARK:
+        return e->index != MARK_PAXOS_PROMISE_WITH_VALUE; /* The promise itself says more. */
     default:
         return true;
     }
@@ -89,7 +92,7 @@ void play_story(struct play *p, bool all, struct buf *out)
             p->told_violation = true;
             violated = false;
         }
-        if (e != NULL && e->text[0] != '\0' && (all || is_notable(&e->trace))) {
+        if (e != NULL && e->text[0] != '\0' && (all || e->reports || is_notable(&e->trace))) {
             tell(out, e->trace.time_us, "", e->text);
         }
     }

@@ -267,6 +267,10 @@ void play_message_text(const struct message *m, struct play_labels labels,
         labels.of(labels.ctx, m->entries[i].value, part);
         ERR_IGNORE(
             buf_printf(&b, "%s %s", i == 0 ? ":" : ",", i < PLAY_VALUES_SHOWN ? part : "..."));
+        if (m->type == MSG_PAXOS_PROMISE && i < PLAY_VALUES_SHOWN) {
+            play_epoch_text(m->engine, m->entries[i].epoch, part);
+            ERR_IGNORE(buf_printf(&b, " accepted in ballot %s", part[0] == '\0' ? "0" : part));
+        }
     }
     (void) snprintf(words, PLAY_TEXT_SIZE, "%.*s%s", (int) b.size, (const char *) b.data,
                     m->reject ? ": no" : "");

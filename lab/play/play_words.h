@@ -38,7 +38,8 @@ struct play_labels {
     void *ctx;
 };
 
-/* "accept 2 (ballot 1.1): x=7". The text begins with play_message_name. */
+/* "accept 2 (ballot 1.1): x=7", or "promise 2 (ballot 2.3): x=7 accepted in ballot 1.1". The text
+ * begins with play_message_name. */
 void play_message_text(const struct message *m, struct play_labels labels,
                        char words[PLAY_TEXT_SIZE]);
 

@@ -30,6 +30,16 @@ def test_frames_prints_json_or_words_and_names_a_wrong_line():
     expect(sim("frames", write("b.play", "run 1s\nkrash 1\n")), USAGE, err=r"b.play:2: .* try crash")
 
 
+@pytest.mark.parametrize("engine", ["paxos", "multipaxos"])
+def test_a_promise_in_a_story_shows_the_value_and_its_ballot(engine):
+    """Nodes 2 and 3 accept x=7 without learning that it is chosen. Then one of them takes over."""
+    script = write("promise.play", f"engine {engine}\n" + "run until leader 1\n" * (engine == "multipaxos") +
+                   "block *>1 accepted\nput 1 7\nrun 60ms\ncrash 1\nput 3 8\nrun 2s\n")
+    story = expect(sim("frames", script, "--text"), GREEN).stdout
+    assert re.search(r'Node [23] sends "promise .*x=7 accepted in ballot 1\.1" to node', story), story
+    assert re.search(r"Node [23] promises .* Its slot \d has x=7, accepted in ballot 1\.1\.", story), story
+
+
 def test_a_hunt_finds_nothing_in_the_engines(runs=300):
     for engine in ("raft", "multipaxos", "paxos"):
         expect(sim("hunt", "--engine", engine, "--runs", runs), GREEN, "^# None of")
@@ -68,6 +78,15 @@ def test_a_vote_before_the_sync_loses_a_write_and_no_line_can_go():
         told = mutant("raft_vote_before_write", "frames", "--text",
                       write("less.play", "".join(lines[:gone] + lines[gone + 1:])))
         assert not re.search("a later get .* the write is lost", told.stdout), (lines[gone], told.stdout)
+
+
+@pytest.mark.long
+def test_a_random_run_that_turns_red_while_a_disk_is_drained_has_a_verdict():
+    subprocess.run(["flock", "Makefile", "make", "-s", "BUILD=release", "build/mutants/raft_vote_before_write/synod-sim"],
+                   cwd=ROOT, check=True)
+    said = mutant("raft_vote_before_write", "explore", "--random", "-e", "raft", "--seed", "2", "--runs", "1")
+    expect(said, RED, "VIOLATION in seed 2: R6: ")
+    assert float(re.search(r"in ([\d.]+) s of CPU time", said.stdout)[1]) < 5  # Only a hang needs that.
 
 
 @pytest.mark.long
