@@ -13,6 +13,7 @@ OBJ_testsupport := $(SRC_testsupport:%.c=$(OBJ)/%.o)
 TEST_LIBRARIES := $(OUT)/libtestsupport.a $(LAB_LIBRARIES)
 
 CONTRACT := $(OUT)/tests/contract/test_engine_contract
+PAPER := $(OUT)/tests/paper/test_raft_paper $(OUT)/tests/paper/test_paxos_paper
 # Copies of the template with a broken rule each, in programs of their own.
 BROKEN_OBJ := $(patsubst lab/engines/%.sed,$(OBJ)/$(OUT)/%.o,$(wildcard lab/engines/broken/*.sed))
 BROKEN := $(OUT)/broken/synod-sim $(OUT)/broken/tests/contract/test_engine_contract
@@ -40,7 +41,7 @@ NODE_PROGRAMS := $(BIN)/synod $(BIN)/synod-bench $(SHIM)
 # All that single tests run, where process_needs would be wrong.
 # Update these when such a test starts another program.
 RUN_BY_test_lessons.py := $(BIN)/synod-sim $(LESSON_MUTANTS:%=$(BIN)/mutants/%/synod-sim)
-RUN_BY_test_own_engine.py := $(BIN)/synod $(BIN)/synod-sim $(BROKEN) $(CONTRACT)
+RUN_BY_test_own_engine.py := $(BIN)/synod $(BIN)/synod-sim $(BROKEN) $(CONTRACT) $(PAPER)
 RUN_BY_test_instructions.py := $(OUT)/tests/bench/bench_calls
 RUN_BY_check-core-objects := $(BIN)/synod $(BIN)/synod-sim
 RUN_BY_test_shared_leveldb.py := $(SHARED_TESTS)
@@ -222,7 +223,7 @@ soak: deps
 # Which rule does this engine break? See docs/learn/own-engine.md.
 contract:
 	@scripts/install-deps --only cmocka
-	@$(SUBMAKE) -s $(BIN)/synod-sim $(CONTRACT)
+	@$(SUBMAKE) -s $(BIN)/synod-sim $(CONTRACT) $(PAPER)
 	@SYNOD_SIM=$(BIN)/synod-sim BUILD_DIR=$(OUT) scripts/contract '$(or $(ENGINE),template)' \
 	  $(if $(CASE),--case '$(CASE)') $(if $(SEEDS),--seeds '$(SEEDS)')
 

@@ -26,7 +26,8 @@ def run(*words, **environment):
 def test_the_template_breaks_no_rule():
     """Seed 120 has nodes that reach a quorum only through a third one."""
     code, text = run("scripts/contract", "template", "--seeds", "3")
-    assert code == 0 and "3 of 3 runs" in text and "BROKEN" not in text, text
+    assert code == 0 and "3 of 3 runs" in text and "750 of 750 random runs" in text and "BROKEN" not in text, text
+    assert "paper" not in text, text
     code, text = run(SIM, "run", "template:120")
     assert code == 0, text
 
@@ -44,6 +45,34 @@ def test_each_broken_copy_is_told_its_rule_and_how_to_see_it():
         again = ["scripts/contract", script.stem, "--case", found[2]] if found[2] else found[3].split()
         _, text = run(*again, **BROKEN)
         assert re.search(rf"ms node \d .*BROKEN {rule} |==== {rule}: ", text), (again, text[-2000:])
+
+
+def test_a_red_run_leads_with_a_short_story():
+    code, text = run("scripts/contract", "own-value-first", "--seeds", "1", **BROKEN)
+    found = re.search(r"STORY This run loses an acknowledged write.* accepted in ballot .* HARM: .*? "
+                      r"See it: (\S+ frames \S+ --text) BROKEN P", text)
+    assert code == 1 and found, text
+    code, text = run(*found[1].split())
+    assert code == 1 and "the write is lost" in text, text
+
+
+def test_no_seeds_leave_only_the_contract_tests():
+    code, text = run("scripts/contract", "raft", "--seeds", "0")
+    assert code == 0 and re.fullmatch(r"raft: (\d+) of \1 contract tests pass", text), text
+
+
+def test_a_test_of_the_paper_judges_only_its_engine(tmp_path):
+    """Here, the paper's program fails each test in which it starts Multi-Paxos."""
+    (tmp_path / "tests/paper").mkdir(parents=True)
+    (tmp_path / "tests/contract").symlink_to(BUILD.resolve() / "tests/contract")
+    paper = tmp_path / "tests/paper/test_paxos_paper"
+    paper.write_text(f'#!/bin/sh\n! {BUILD.resolve()}/tests/paper/test_paxos_paper "$@" | tee -a /dev/stderr | '
+                     'grep -c "^engine multipaxos"\n')
+    paper.chmod(0o755)
+    code, text = run("scripts/contract", "paxos", "--seeds", "1", BUILD_DIR=str(tmp_path))
+    assert code == 0 and re.search(r" (\d\d) of \1 tests of the paper", text), text
+    code, text = run("scripts/contract", "multipaxos", "--seeds", "1", BUILD_DIR=str(tmp_path))
+    assert code == 1 and re.search(r" 0 of \d\d tests of the paper", text), text
 
 
 def test_the_random_search_prints_the_seed_and_steps_of_each_broken_copy():

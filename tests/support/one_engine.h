@@ -11,6 +11,8 @@
 #ifndef SYNOD_TESTS_SUPPORT_ONE_ENGINE_H
 #define SYNOD_TESTS_SUPPORT_ONE_ENGINE_H
 
+#include <stdlib.h>
+
 #include "lab/support/entries.h"
 #include "lab/support/test_engine.h"
 #include "tests/support/test.h"
@@ -25,9 +27,13 @@ static inline int release(void **state)
 }
 TEST_FIXTURE(NULL, release)
 
-/* Makes the engine, not yet started, so that options can be changed. */
+/* Makes the engine, not yet started, so that options can be changed. With SYNOD_TRACE in the
+ * environment, it prints the engine's name, from which scripts/contract learns whom a test judges. */
 static inline void make(const char *engine, uint32_t nodes)
 {
+    if (getenv("SYNOD_TRACE") != NULL) {
+        print_message("engine %s\n", engine);
+    }
     test_engine_release(&e);
     test_engine_init(&e, engine_by_name(engine), 1, nodes);
 }
