@@ -92,8 +92,8 @@ static void add_own_report(const struct play *p, const struct trace_event *promi
         }
         play_label(p, s->value, label);
         play_epoch_text(promise->engine, s->epoch, ballot);
-        (void) snprintf(report, sizeof report, " Its slot %" PRIu64 " has %s, accepted in ballot %s.",
-                        i, label, ballot);
+        (void) snprintf(report, sizeof report,
+                        " Its slot %" PRIu64 " has %s, accepted in ballot %s.", i, label, ballot);
         if (strlen(text) + strlen(report) < PLAY_TEXT_SIZE) {
             memcpy(text + strlen(text), report, strlen(report) + 1);
         }

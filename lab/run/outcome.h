@@ -21,8 +21,8 @@ enum run_outcome {
     RUN_OUTCOMES
 };
 
-/* Never returns OUTCOME_SKIPPED or OUTCOME_CRASHED: a result that says `crashed` is a violation. The
- * checker may also have given up on a run that is void, missed or stuck (COUNT_UNDECIDED). */
+/* Never returns OUTCOME_SKIPPED or OUTCOME_CRASHED: a result that says `crashed` is a violation.
+ * The checker may also have given up on a run that is void, missed or stuck (COUNT_UNDECIDED). */
 enum run_outcome run_outcome(const struct run_result *result);
 
 static inline bool outcome_is_red(enum run_outcome outcome)

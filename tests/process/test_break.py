@@ -82,8 +82,8 @@ def test_a_vote_before_the_sync_loses_a_write_and_no_line_can_go():
 
 @pytest.mark.long
 def test_a_random_run_that_turns_red_while_a_disk_is_drained_has_a_verdict():
-    subprocess.run(["flock", "Makefile", "make", "-s", "BUILD=release", "build/mutants/raft_vote_before_write/synod-sim"],
-                   cwd=ROOT, check=True)
+    program = "build/mutants/raft_vote_before_write/synod-sim"
+    subprocess.run(["flock", "Makefile", "make", "-s", "BUILD=release", program], cwd=ROOT, check=True)
     said = mutant("raft_vote_before_write", "explore", "--random", "-e", "raft", "--seed", "2", "--runs", "1")
     expect(said, RED, "VIOLATION in seed 2: R6: ")
     assert float(re.search(r"in ([\d.]+) s of CPU time", said.stdout)[1]) < 5  # Only a hang needs that.

@@ -132,8 +132,8 @@ int clock_gettime(clockid_t id, struct timespec *t) {
 
 def with_fate(fate, *words):
     library = path("fate.so")
-    subprocess.run(["cc", "-shared", "-fPIC", *["-DSKIP"] * (fate is None), "-o", library, "-xc", "-"],
-                   input=FATE.encode(), check=True)
+    flags = ["-DSKIP"] if fate is None else []
+    subprocess.run(["cc", "-shared", "-fPIC", *flags, "-o", library, "-xc", "-"], input=FATE.encode(), check=True)
     env = {**os.environ, "LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"}
     if fate is not None:
         env["FATE"] = str(int(fate))

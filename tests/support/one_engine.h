@@ -28,7 +28,7 @@ static inline int release(void **state)
 TEST_FIXTURE(NULL, release)
 
 /* Makes the engine, not yet started, so that options can be changed. With SYNOD_TRACE in the
- * environment, it prints the engine's name, from which scripts/contract learns whom a test judges. */
+ * environment, it prints the engine's name, which tells scripts/contract whom a test judges. */
 static inline void make(const char *engine, uint32_t nodes)
 {
     if (getenv("SYNOD_TRACE") != NULL) {
