@@ -168,7 +168,7 @@ void diagram_json(const struct diagram *d, struct json *j)
         put_span(j, &d->view.spans[i]);
     }
     json_end_array(j);
-    if (d->red) {
+    if (d->red && !d->options->result->unfinished) {
         put_violation(j, d->options->result);
     }
     json_end_object(j);

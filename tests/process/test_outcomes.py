@@ -150,6 +150,13 @@ def test_a_crash_stays_red(fate):
 
 
 @pytest.mark.needs("cc")
+def test_the_picture_of_a_killed_run_shows_no_violation():
+    expect(with_fate(signal.SIGKILL, "show", write("calm.fault", CALM), "--json", path("killed.json")), GREEN)
+    text = Path(path("killed.json")).read_text()
+    assert "did not finish" in text and "violated" not in text, text
+
+
+@pytest.mark.needs("cc")
 @pytest.mark.parametrize("command", ["run", "run --real", "compare --trials 1", "compare --real --trials 1", "suite"])
 def test_the_time_limit_follows_the_script(command):
     file = write("long.fault", "length 400s\n")
