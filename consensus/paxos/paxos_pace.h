@@ -7,6 +7,10 @@
  * forwards its commands to that peer. It remains an acceptor. Nodes that are equally slow, and a
  * node that only sends more than its peers, go on proposing.
  *
+ * A far node also has more bytes in flight than its peers, because each value stays in flight
+ * longer. So a node estimates its round trip from its prepares, which are small. If that alone is
+ * twice as long as a peer's accepts, its phases count as slow whatever their size.
+ *
  * A node that forwards cannot measure itself, so it tries again after a pause, which doubles while
  * it stays slow. No safety property depends on any of this.
  */
@@ -38,6 +42,8 @@ struct pace {
     uint64_t timed_us;    /* when the timed prepare was sent */
     uint64_t timed_bytes; /* the bytes of the timed prepare's cost */
     uint64_t answered;    /* bitmap by rank of the nodes that have answered the timed prepare */
+
+    uint64_t round_trip_us; /* how long a quorum takes to answer if this node's links are idle */
 
     uint64_t lost_us;    /* the time spent in slow phases; each fast accept forgives a part */
     uint64_t counted_us; /* phases overlap, so the time before this one is not counted again */

@@ -278,6 +278,14 @@ def test_a_series_runs_on_real_processes():
     assert [(point["series"]["value"], point["engines"][0]["trials"]) for point in points] == [(1, 1), (2, 1)]
 
 
+@pytest.mark.parametrize("name", ["by-distance", "by-distance-of-five"])
+def test_one_far_node_does_not_slow_all_of_basic_paxos(name):
+    screen, points = compare(name, "-e", "paxos", "--trials", 1)
+    cells = {point["series"]["value"]: point["engines"][0]["measures"] for point in points}
+    means = {delay: {word: m["mean"] for word, m in cell.items()} for delay, cell in cells.items()}
+    assert by_distance(False, means), screen
+
+
 # ---- What theory predicts. Each function gets an engine's means by the value of the axis.
 
 
@@ -305,6 +313,15 @@ def by_network_delay(leads, means):
     """Each phase is a round trip and a sync of at most 1.5 ms."""
     phases = 1 if leads else 2
     return all(0 < m["majority_put_p50_us"] / 1e3 / phases - 2 * delay < 1.5 for delay, m in means.items())
+
+
+def by_distance(leads, means):
+    """A leader needs no far node. In Basic Paxos, that node forwards from a round trip of 10 ms on."""
+    puts = {delay: m["majority_put_p50_us"] for delay, m in means.items()}
+    return all(us < (1.8 if leads or delay >= 5 else 3) * puts[0] for delay, us in puts.items())
+
+
+by_distance_of_five = by_distance
 
 
 def by_read_share(_, means):

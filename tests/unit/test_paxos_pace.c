@@ -51,6 +51,32 @@ static uint32_t proxy_after(struct pace_cost cost)
     return pace.proxy;
 }
 
+/* Runs a prepare that a quorum answers after `cost.us`. */
+static void prepare(struct pace_cost cost)
+{
+    pace_prepared(&pace, &e, (struct log_pos) {1, ballot_make(1, 1)}, cost.bytes);
+    e.now_us += cost.us;
+    for (uint32_t node = 1; node <= 2; node++) {
+        const struct message m = {.type = MSG_PAXOS_PROMISE,
+                                  .from = node,
+                                  .epoch = ballot_make(1, 1),
+                                  .last = 1};
+        pace_hear(&pace, &e, &m);
+    }
+}
+
+/* Runs both phases at this cost for 20 seconds at most. Returns the proxy. */
+static uint32_t proxy_after_both_phases(struct pace_cost cost)
+{
+    uint64_t end_us = e.now_us + 20000000;
+    while (e.now_us < end_us && pace.proxy == 0) {
+        beat(NONE);
+        prepare(cost);
+        pace_accepted(&pace, &e, cost);
+    }
+    return pace.proxy;
+}
+
 TEST(test_pace_slow_node_forwards_for_doubling_pauses)
 {
     static const uint64_t timeouts[] = {16, 32, 64, 128, 128};
@@ -73,6 +99,42 @@ TEST(test_pace_equally_slow_or_busier_node_proposes)
     assert_int_equal(proxy_after(SLOW), 0);
     start(FAST);
     assert_int_equal(proxy_after((struct pace_cost) {BEAT_US, 50 * FAST.bytes}), 0);
+}
+
+/* Under an equal load, a node whose phases take n times as long has n times the bytes in flight. */
+TEST(test_pace_far_node_is_not_excused_by_its_bytes_in_flight)
+{
+    for (uint64_t us = 10000; us <= 400000; us += 2000) {
+        start(FAST);
+        beat(NONE);
+        prepare(FAST);
+        prepare((struct pace_cost) {us, VALUE_BYTES}); /* The link has just become long. */
+        struct pace_cost far = {us, us / FAST.us * VALUE_BYTES};
+        assert_int_equal(proxy_after_both_phases(far), 2);
+    }
+}
+
+TEST(test_pace_node_that_is_near_or_as_far_as_its_peer_proposes)
+{
+    start(FAST);
+    assert_int_equal(proxy_after_both_phases((struct pace_cost) {9000, VALUE_BYTES}), 0);
+    start((struct pace_cost) {80000, VALUE_BYTES});
+    assert_int_equal(proxy_after_both_phases((struct pace_cost) {150000, VALUE_BYTES}), 0);
+}
+
+TEST(test_pace_prepares_that_wait_behind_large_values_are_no_distance)
+{
+    start(FAST);
+    assert_int_equal(proxy_after_both_phases((struct pace_cost) {BEAT_US, 50 * VALUE_BYTES}), 0);
+}
+
+TEST(test_pace_one_quick_prepare_ends_the_distance)
+{
+    start(FAST);
+    beat(NONE);
+    prepare(SLOW);
+    prepare((struct pace_cost) {FAST.us, 50 * VALUE_BYTES});
+    assert_int_equal(proxy_after((struct pace_cost) {BEAT_US, 50 * VALUE_BYTES}), 0);
 }
 
 TEST(test_pace_one_hiccup_is_not_slowness)
