@@ -1,14 +1,17 @@
 /*
  * multipaxos.h - the state of the Multi-Paxos engine, shared by its files and by nobody else.
  *
- *   engine_multipaxos.c  the operations, time, heartbeats, whom we follow
- *   multipaxos_elect.c   phase 1: standing for election, promises, the value rule
- *   multipaxos_lead.c    phase 2: accepts in flight, choosing, commit notices
- *   multipaxos_read.c    linearizable reads, at the leader and through it
+ *   engine_multipaxos.c      the operations, time, heartbeats, whom we follow
+ *   multipaxos_elect.c       phase 1: prepares, promises, the value rule
+ *   multipaxos_lead.c        phase 2: accepts in flight, choosing, commit notices
+ *   multipaxos_preprepare.c  before phase 1: who may stand, and the pre-prepare
+ *   multipaxos_timers.c      how long a candidate waits
+ *   multipaxos_read.c        linearizable reads, at the leader and through it
  */
 #ifndef SYNOD_CONSENSUS_MULTIPAXOS_MULTIPAXOS_H
 #define SYNOD_CONSENSUS_MULTIPAXOS_MULTIPAXOS_H
 
+#include "base/assert.h"
 #include "consensus/engine.h"
 #include "consensus/election/failover.h"
 #include "consensus/election/leader_reads.h"
@@ -16,6 +19,7 @@
 #include "consensus/roles/accept_queue.h"
 #include "consensus/roles/acceptor.h"
 #include "consensus/roles/learner.h"
+#include "consensus/timer_policy.h"
 
 enum {
     /* questions whose answers still count; one takes a quarter time-out or more */
@@ -119,6 +123,12 @@ static inline struct multipaxos *mp_of(struct engine *e)
     return container_of(e, struct multipaxos, e);
 }
 
+static inline uint64_t bit_of(int rank)
+{
+    ASSERT(rank >= 0);
+    return UINT64_C(1) << rank;
+}
+
 /* engine_multipaxos.c */
 int mp_rank(const struct multipaxos *mp, uint32_t node);
 bool mp_leader_lives(const struct multipaxos *mp, uint32_t other_than);
@@ -131,17 +141,26 @@ void mp_step_down(struct multipaxos *mp, const char *why);
 void mp_hand_over(struct multipaxos *mp, uint32_t to, const char *why);
 
 /* multipaxos_elect.c */
-void mp_stand(struct multipaxos *mp);
+void mp_note_round(struct multipaxos *mp, uint64_t ballot);
+void mp_send_prepare(struct multipaxos *mp, uint32_t rank, bool probe);
 void mp_prepare(struct multipaxos *mp);
 void mp_candidate_clear(struct multipaxos *mp);
-void mp_candidate_tick(struct multipaxos *mp);
-uint64_t mp_candidate_deadline(const struct multipaxos *mp);
-void mp_on_preprepare(struct multipaxos *mp, const struct message *m);
-void mp_on_preprepare_reply(struct multipaxos *mp, const struct message *m);
 void mp_on_prepare(struct multipaxos *mp, const struct message *m);
 void mp_on_promise(struct multipaxos *mp, const struct message *m);
 void mp_on_withheld(struct multipaxos *mp, const struct message *m);
 void mp_on_higher(struct multipaxos *mp, uint64_t ballot, const char *why);
+
+/* multipaxos_preprepare.c */
+void mp_stand(struct multipaxos *mp);
+bool mp_far_behind(const struct multipaxos *mp, const struct message *m);
+void mp_on_preprepare(struct multipaxos *mp, const struct message *m);
+void mp_on_preprepare_reply(struct multipaxos *mp, const struct message *m);
+
+/* multipaxos_timers.c */
+uint64_t mp_candidate_wait(struct multipaxos *mp, struct timer_range usual);
+bool mp_awaits_pages(const struct multipaxos *mp);
+void mp_candidate_tick(struct multipaxos *mp);
+uint64_t mp_candidate_deadline(const struct multipaxos *mp);
 
 /* multipaxos_lead.c */
 void mp_lead(struct multipaxos *mp);

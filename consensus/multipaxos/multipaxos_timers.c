@@ -1,0 +1,66 @@
+/*
+ * multipaxos_timers.c - how long a candidate waits, and when it asks again or gives up.
+ *
+ * Paxos Made Simple 2.4 leaves the election to "randomness or real time". Safety depends on none of
+ * these times. Phase 1 itself is in multipaxos_elect.c.
+ */
+#include "base/mem.h"
+#include "consensus/multipaxos/multipaxos.h"
+#include "consensus/timer_policy.h"
+
+/* How long this candidate waits: a draw from `usual`, unless the options say otherwise. */
+uint64_t mp_candidate_wait(struct multipaxos *mp, struct timer_range usual)
+{
+    struct engine *e = &mp->e;
+    uint32_t failed = mp->candidate.tries == 0 ? 0 : mp->candidate.tries - 1; /* 0: a transfer */
+    return timer_candidate(&e->options, &e->rng, usual, failed);
+}
+
+/* Has a quorum promised, so that its promises are probably on their way over slow links? */
+bool mp_awaits_pages(const struct multipaxos *mp)
+{
+    const struct engine *e = &mp->e;
+    const struct mp_candidate *c = &mp->candidate;
+    uint64_t promised = c->yes | (c->promised & engine_heard(e, e->options.election_us));
+    return c->stage == MP_PREPARING && (c->yes & bit_of(e->self_rank)) != 0 &&
+           quorum_reached(&e->options.members, promised) && reach_quorum(&mp->reach, e) &&
+           e->now_us - c->moved_us < engine_payload_timeout(e);
+}
+
+void mp_candidate_tick(struct multipaxos *mp)
+{
+    struct engine *e = &mp->e;
+    struct mp_candidate *c = &mp->candidate;
+    uint64_t t = e->options.election_us;
+    if (c->stage == MP_ASKING && e->now_us >= c->give_up_us) {
+        mp_stand(mp); /* costs nothing and raises no ballot: again at once */
+    } else if (c->stage == MP_PREPARING && e->now_us >= c->give_up_us &&
+               (engine_awaits_election(e) || mp_awaits_pages(mp))) {
+        c->give_up_us = e->now_us + t / 2;
+    } else if (c->stage == MP_PREPARING && e->now_us >= c->give_up_us) {
+        mp_step_down(mp, "no quorum of promises");
+        if (timer_candidate_own(&e->options)) {
+            mp_stand(mp); /* it has waited as long as it was told to */
+            return;
+        }
+        mp->election_us = e->now_us + mp_candidate_wait(mp, timer_retry_range(&e->options));
+    } else if (c->stage == MP_PREPARING && e->now_us >= c->resend_us) {
+        c->resend_us = e->now_us + e->options.resend_us;
+        for (uint32_t r = 0; r < e->options.members.count; r++) {
+            /* Those whose promise is complete must know that the wait is not in vain. */
+            if ((c->yes & bit_of((int) r)) == 0 ||
+                ((int) r != e->self_rank && mp_awaits_pages(mp))) {
+                mp_send_prepare(mp, r, true);
+            }
+        }
+    }
+}
+
+uint64_t mp_candidate_deadline(const struct multipaxos *mp)
+{
+    const struct mp_candidate *c = &mp->candidate;
+    if (c->stage == MP_IDLE) {
+        return UINT64_MAX;
+    }
+    return c->stage == MP_ASKING ? c->give_up_us : u64_min(c->give_up_us, c->resend_us);
+}
