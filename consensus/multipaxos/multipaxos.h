@@ -158,6 +158,8 @@ void mp_on_preprepare_reply(struct multipaxos *mp, const struct message *m);
 
 /* multipaxos_timers.c */
 uint64_t mp_candidate_wait(struct multipaxos *mp, struct timer_range usual);
+void mp_start_prepare_timers(struct multipaxos *mp);
+void mp_wait_for_candidate(struct multipaxos *mp, const struct message *m);
 bool mp_awaits_pages(const struct multipaxos *mp);
 void mp_candidate_tick(struct multipaxos *mp);
 uint64_t mp_candidate_deadline(const struct multipaxos *mp);

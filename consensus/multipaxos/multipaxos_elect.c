@@ -117,16 +117,7 @@ void mp_prepare(struct multipaxos *mp)
     ASSERT(c->ballot > mp->acceptor.promised_all);
     c->first = log_commit(e->log) + 1;
     c->chosen_to = log_commit(e->log);
-    c->resend_us = e->now_us + e->options.resend_us;
-    uint64_t half_us = e->options.election_us / 2;
-    const struct timer_range usual = {half_us, e->options.election_us - half_us + 1};
-    c->give_up_us = e->now_us + mp_candidate_wait(mp, usual);
-    if (!timer_candidate_own(&e->options)) {
-        /* A successor that was told to take over has measured nothing, and has no rival. */
-        uint64_t least_us = c->tries == 0 ? e->options.election_us : 2 * c->round_us;
-        c->give_up_us =
-            u64_max(c->give_up_us, e->now_us + u64_min(least_us, 2 * e->options.election_us));
-    }
+    mp_start_prepare_timers(mp);
     for (uint32_t r = 0; r < e->options.members.count; r++) {
         c->next[r] = c->first;
         mp_send_prepare(mp, r, false);
@@ -160,16 +151,7 @@ void mp_on_prepare(struct multipaxos *mp, const struct message *m)
         }
         mp_follow(mp, m->from, m->epoch, false);
     }
-    struct mp_view *v = &mp->view;
-    if (m->from == v->leader && m->epoch == v->ballot && !v->confirmed &&
-        (m->pos.index > v->asked || m->hint.index != 0)) {
-        bool pages = v->asked != 0; /* rivals would interrupt a long phase 1 forever */
-        v->asked = m->pos.index; /* it got a page, perhaps from us, or waits for one */
-        v->heard_us = e->now_us;
-        if (pages || mp_gives_time(mp)) {
-            mp_election_reset(mp);
-        }
-    }
+    mp_wait_for_candidate(mp, m);
     acceptor_on_prepare_all(&mp->acceptor, e, m);
 }
 

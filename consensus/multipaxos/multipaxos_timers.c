@@ -16,6 +16,40 @@ uint64_t mp_candidate_wait(struct multipaxos *mp, struct timer_range usual)
     return timer_candidate(&e->options, &e->rng, usual, failed);
 }
 
+/* Sets when the prepare that is about to leave is repeated, and when it is given up. */
+void mp_start_prepare_timers(struct multipaxos *mp)
+{
+    struct engine *e = &mp->e;
+    struct mp_candidate *c = &mp->candidate;
+    c->resend_us = e->now_us + e->options.resend_us;
+    uint64_t half_us = e->options.election_us / 2;
+    const struct timer_range usual = {half_us, e->options.election_us - half_us + 1};
+    c->give_up_us = e->now_us + mp_candidate_wait(mp, usual);
+    if (!timer_candidate_own(&e->options)) {
+        /* A successor that was told to take over has measured nothing, and has no rival. */
+        uint64_t least_us = c->tries == 0 ? e->options.election_us : 2 * c->round_us;
+        c->give_up_us =
+            u64_max(c->give_up_us, e->now_us + u64_min(least_us, 2 * e->options.election_us));
+    }
+}
+
+/* An acceptor gives more time to the candidate that it has promised to, if this prepare shows that
+ * its phase 1 is making progress. */
+void mp_wait_for_candidate(struct multipaxos *mp, const struct message *m)
+{
+    struct engine *e = &mp->e;
+    struct mp_view *v = &mp->view;
+    if (m->from == v->leader && m->epoch == v->ballot && !v->confirmed &&
+        (m->pos.index > v->asked || m->hint.index != 0)) {
+        bool pages = v->asked != 0; /* rivals would interrupt a long phase 1 forever */
+        v->asked = m->pos.index;    /* it got a page, perhaps from us, or waits for one */
+        v->heard_us = e->now_us;
+        if (pages || mp_gives_time(mp)) {
+            mp_election_reset(mp);
+        }
+    }
+}
+
 /* Has a quorum promised, so that its promises are probably on their way over slow links? */
 bool mp_awaits_pages(const struct multipaxos *mp)
 {
