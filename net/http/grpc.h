@@ -229,6 +229,16 @@ int grpc_call(struct grpc *g, const char *path, uint64_t timeout_us,
  */
 int grpc_call_send(struct grpc *g, uint32_t call, struct blob *message, bool last) MUST_USE;
 
+/* How many bytes of a transfer are done, and how many are left. */
+struct grpc_progress {
+    size_t done;
+    size_t left;
+};
+
+/* Both: the progress of the message that a call is receiving. It is zero between messages, and for
+ * a call that is gone. */
+struct grpc_progress grpc_receiving(struct grpc *g, uint32_t call);
+
 /* Both: RST_STREAM; on_end is not called. A call that is gone is legal. */
 void grpc_cancel(struct grpc *g, uint32_t call);
 

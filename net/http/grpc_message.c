@@ -198,6 +198,16 @@ bool grpc_message_partial(const struct grpc_call *call)
     return call->prefix_size > 0;
 }
 
+struct grpc_progress grpc_receiving(struct grpc *g, uint32_t id)
+{
+    const struct grpc_call *call = grpc_find_open(g, id);
+    if (call == NULL || call->prefix_size < GRPC_PREFIX_SIZE) {
+        return (struct grpc_progress) {0};
+    }
+    return (struct grpc_progress) {.done = call->message_size,
+                                   .left = message_announced(call) - call->message_size};
+}
+
 int grpc_message_queue(struct grpc *g, struct grpc_call *call, struct blob *message)
 {
     ASSERT(message != NULL);
