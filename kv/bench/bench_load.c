@@ -197,7 +197,7 @@ static void on_done(void *ctx, const struct client_result *r)
         bench_update_answered(&c->update, r, &l->arena);
     }
     if (r->outcome == CLIENT_UNREACHABLE && l->err == OK) {
-        fail_unreachable(l, client_endpoint(c->connection, (uint32_t) c->endpoint), r->text);
+        fail_unreachable(l, client_endpoint(c->connection, (uint32_t) r->endpoint), r->text);
     } else if (r->status == GRPC_INVALID_ARGUMENT && l->err == OK && l->answered == 0 &&
                (r->attempts == 0 || client_wants_login(r->text))) {
         l->err = ERR_INVALID;

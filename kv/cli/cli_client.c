@@ -74,11 +74,17 @@ static int exit_of(const struct client_result *result, const struct cli_question
     }
 }
 
-static const char *where(const struct cli *cli, const struct client_result *result)
+/* Returns the endpoints of which the result's text is true. */
+static const char *where(struct cli *cli, const struct client_result *result)
 {
-    return result->endpoint < 0
-               ? "no endpoint"
-               : client_endpoint(client_blocking_client(cli->client), (uint32_t) result->endpoint);
+    const char *names[CLIENT_ENDPOINTS_MAX];
+    size_t count = 0;
+    for (int32_t i = 0; i < CLIENT_ENDPOINTS_MAX; i++) {
+        if (i == result->endpoint || (result->alike >> i & 1) != 0) {
+            names[count++] = client_endpoint(client_blocking_client(cli->client), (uint32_t) i);
+        }
+    }
+    return count == 0 ? "no endpoint" : cli_join(cli, names, count, ", ");
 }
 
 void cli_advise(struct cli *cli, const char *text)
@@ -200,8 +206,12 @@ static void describe(struct cli *cli, const struct client_result *result,
     /* Only texts: what does not fit is left out. */
     switch (result->outcome) {
     case CLIENT_UNREACHABLE:
-        text_add(ret_text, "no endpoint can be reached (%s): %s",
-                 cli_join(cli, cli->endpoints, cli->endpoints_count, ", "), result->text);
+        if (result->others[0] == '\0') {
+            text_add(ret_text, "no endpoint can be reached (%s): %s", where(cli, result), text);
+        } else {
+            text_add(ret_text, "no endpoint can be reached: %s (%s)%s", text, where(cli, result),
+                     result->others);
+        }
         if (!result->unknown) {
             text_add(ret_text, "%snothing was done", next);
         }
@@ -214,8 +224,9 @@ static void describe(struct cli *cli, const struct client_result *result,
         }
         break;
     case CLIENT_TIMED_OUT:
-        ERR_IGNORE(buf_printf(ret_text, "timed out after %g s: %s (%s)",
-                              (double) cli->timeout_ms / 1000, text, where(cli, result)));
+        ERR_IGNORE(buf_printf(ret_text, "timed out after %g s: %s (%s)%s",
+                              (double) cli->timeout_ms / 1000, text, where(cli, result),
+                              result->others));
         break;
     default:
         ERR_IGNORE(buf_printf(ret_text, "%s (%s, from %s)", text + own,

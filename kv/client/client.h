@@ -9,19 +9,26 @@
  * loop turn leaves with one write. Calls beyond the server's limit for a connection wait in order.
  *
  * Retry. A read is sent again, at another endpoint, when an attempt breaks, is answered Unavailable
- * or gets no answer in attempt_ms. A write is sent again when the server certainly never applied
- * it; and when it may have, only to a Synod server: there each write carries a session (of 64
- * random bits, bit 63 set) and a sequence (from 1), a repetition carries the same two, and the
- * cluster applies it once. A plain etcd names no engine in its status and gets no second copy. A
- * session has one write under way; writes side by side take one each. A session whose last write
- * did not end well is not used again. A call that a learner refuses goes on to the next endpoint.
- * Once an attempt of a write has stayed without an answer, every failure of that write is
- * `unknown`, whatever a later attempt is told.
+ * or is late. A write is sent again when the server certainly never applied it; and when it may
+ * have, only to a Synod server: there each write carries a session (of 64 random bits, bit 63 set)
+ * and a sequence (from 1), a repetition carries the same two, and the cluster applies it once. A
+ * plain etcd names no engine in its status and gets no second copy. A session has one write under
+ * way; writes side by side take one each. A session whose last write did not end well is not used
+ * again. A call that a learner refuses goes on to the next endpoint.
+ * While an attempt of a write is without an answer, every failure of that write is `unknown`,
+ * whatever another attempt is told.
  *
- * A node that has failed a call is avoided: calls for any endpoint go to the one whose last failure
- * is longest ago. Answers to other calls do not change that order, because a node with a bad disk
- * still answers many. A call for one endpoint never moves, but its failure counts, too. A call
- * waits at most attempt_ms for a connection if an endpoint that it has not tried is connected.
+ * Late nodes. When a node is late, a call also asks the next one, takes nothing back, and uses the
+ * first answer. A node is late if it has not greeted a new connection within 250 ms, or has not
+ * answered within attempt_ms. The call is sent only to a node that has greeted. Copies may share a
+ * thin link, so a large message that is on course to arrive in time is not late until only
+ * attempt_ms is left. A call has at most one open attempt at each endpoint. It repeats failed ones
+ * after a back-off, which gets shorter near the deadline, and cancels the rest when it ends.
+ *
+ * A node that has failed a call, or was late, is avoided: calls for any endpoint go to the one
+ * whose last failure is longest ago. Answers to other calls do not change that order, because a
+ * node with a bad disk still answers many. A call for one endpoint never moves, but its failure
+ * counts, too.
  *
  * Without `retry`, no server sees a call twice. Only a call for any endpoint that HTTP/2 proves
  * unseen goes on to the next one, as in gRPC's own libraries. Calls return to the first endpoint
@@ -84,7 +91,7 @@ struct client;
 #define CLIENT_CONFIGURATION "/synod.Configuration/Get"
 #define CLIENT_CHANGE "/synod.Configuration/Change" /* a write */
 
-enum { CLIENT_ENDPOINTS_MAX = 32, CLIENT_ANY = -1 };
+enum { CLIENT_ENDPOINTS_MAX = 32, CLIENT_ANY = -1, CLIENT_TEXT_MAX = 512 };
 
 struct client_options {
     const char *const *endpoints; /* "host:port", "https://host:port", "[::1]:port"; copied */
@@ -97,8 +104,8 @@ struct client_options {
         *twin;      /* NULL, or an open client with the same `tls`, which has read them already */
     uint32_t first; /* where to begin: index of an endpoint */
     uint64_t connect_ms;     /* of one attempt to connect */
-    uint64_t attempt_ms;     /* without an answer for so long: try elsewhere; 0: a share of the
-                                call's timeout */
+    uint64_t attempt_ms;     /* A node is late after this long. 0: the call's timeout divided by
+                                one more than the number of endpoints, but at least 250 ms */
     uint64_t step_ms;        /* A login, or a probe of the server, gets at least this long. */
     uint64_t backoff_min_ms; /* between two rounds over the endpoints, doubling, with jitter */
     uint64_t backoff_max_ms;
@@ -125,7 +132,6 @@ enum client_outcome {
 /* What went wrong on the way to the server, for callers that treat some causes differently. */
 enum client_failure {
     CLIENT_FAILURE_OTHER,     /* none of the following, or the text is the server's */
-    CLIENT_FAILURE_NO_ANSWER, /* one attempt got no answer within attempt_ms */
     CLIENT_FAILURE_TIMEOUT,   /* the connection, or the attempt to make it, timed out */
     CLIENT_FAILURE_TLS,       /* the two ends disagree about TLS or a certificate */
     CLIENT_FAILURE_NOT_GRPC,  /* the program at the endpoint does not speak gRPC */
@@ -142,6 +148,11 @@ struct client_result {
     struct blob *message; /* CLIENT_OK: the answer; else, and at the end of a stream, NULL */
     int32_t endpoint;     /* index of the one that answered, or that `text` is about; -1: none */
     uint32_t attempts;    /* times it was sent */
+    /* If the call timed out or reached nobody, these describe the other endpoints that it tried.
+     * `alike` has a bit for each one of which `text` is true, too. `others` lists the rest, as far
+     * as they fit, each as ", CAUSE (ENDPOINT)". */
+    uint32_t alike;
+    char others[CLIENT_TEXT_MAX];
 };
 
 struct client_request {
@@ -196,7 +207,7 @@ void client_cancel(struct client *c, uint64_t call);
 /* Counts a failure of this endpoint that only the caller can see, such as a stalled stream. */
 void client_avoid(struct client *c, int32_t endpoint);
 
-/* Returns the index of the endpoint at which a call waits, or -1. */
+/* Returns the index of the endpoint that a call has turned to last, or -1. */
 int32_t client_call_endpoint(const struct client *c, uint64_t call);
 
 /* Whether a client with these files speaks TLS to this endpoint. */

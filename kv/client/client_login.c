@@ -70,9 +70,9 @@ static void on_login(void *ctx, const struct client_result *result)
 {
     struct client_server *e = ctx;
     struct client *c = e->client;
-    struct list failed;
     e->logging_in = false;
     if (take_token(c, result)) {
+        client_server_send(e); /* A call may also wait at a node that hangs, so begin here. */
         return;
     }
     if (c->clean_login != NULL && result->cause == ERR_AUTH_FAILED) {
@@ -82,25 +82,20 @@ static void on_login(void *ctx, const struct client_result *result)
             return;
         }
     }
-    list_init(&failed);
     LIST_FOR_EACH_SAFE(&e->waiting, node, after) {
-        if (client_op_needs_login(list_entry(node, struct client_op, node))) {
-            list_remove(node);
-            list_push_back(&failed, node);
+        struct client_attempt *a = list_entry(node, struct client_attempt, node);
+        if (!client_op_needs_login(a->op)) {
+            continue;
         }
-    }
-    while (!list_empty(&failed)) {
-        struct client_op *op = list_entry(list_pop_front(&failed), struct client_op, node);
         bool malformed = result->outcome == CLIENT_OK;
-        op->result.endpoint = op->endpoint;
-        op->result.status = malformed ? GRPC_INTERNAL : result->status;
-        client_op_text(op, malformed ? CLIENT_FAILURE_OTHER : result->failure,
-                       bytes_str(malformed ? "the login response is malformed" : result->text));
+        client_attempt_explain(
+            a, malformed ? GRPC_INTERNAL : result->status, result->failure,
+            bytes_str(malformed ? "the login response is malformed" : result->text));
         if (result->status == GRPC_INVALID_ARGUMENT || result->status == GRPC_UNIMPLEMENTED ||
             malformed) {
-            client_op_finish(op, CLIENT_REFUSED, false);
-        } else {
-            client_op_move_on(op);
+            client_op_finish(a, CLIENT_REFUSED);
+        } else if (!client_op_skip_login(a->op)) {
+            client_attempt_failed(a);
         }
     }
 }
@@ -110,32 +105,39 @@ void client_server_login(struct client_server *e)
     if (e->logging_in) {
         return;
     }
-    struct blob *login = e->tries_clean ? e->client->clean_login : e->client->login;
-    const uint64_t timeout_ms = u64_max(LOGIN_TIMEOUT_MS, e->client->options.step_ms);
-    struct client_op *op = client_op_new(e->client, &(struct client_request) {
-                                                        .path = "/etcdserverpb.Auth/Authenticate",
-                                                        .message = login,
-                                                        .timeout_ms = timeout_ms,
-                                                        .endpoint = (int32_t) e->index,
-                                                        .once = true,
-                                                        .on_done = on_login,
-                                                        .ctx = e,
-                                                    });
+    const struct client_request request = {
+        .path = "/etcdserverpb.Auth/Authenticate",
+        .message = e->tries_clean ? e->client->clean_login : e->client->login,
+        .timeout_ms = u64_max(LOGIN_TIMEOUT_MS, e->client->options.step_ms),
+        .on_done = on_login,
+    };
     e->logging_in = true;
-    client_op_put_first(op, e);
+    (void) client_server_call(e, request);
 }
 
-void client_op_token_refused(struct client_op *op)
+bool client_op_skip_login(struct client_op *op)
 {
-    if (op->client->login == NULL || op->own || op->request.guest || op->late ||
-        ++op->refusals == REFUSALS_MAX) {
-        client_op_finish(op, CLIENT_REFUSED, false);
+    if (!op->request.public || op->refusals > 0 || !client_op_needs_login(op)) {
+        return false;
+    }
+    op->login = 0;
+    return true;
+}
+
+void client_attempt_token_refused(struct client_attempt *a)
+{
+    struct client_op *op = a->op;
+    if (a->login >= op->login) { /* Otherwise another node has refused this token already. */
+        op->login = a->login + 1;
+        op->refusals++;
+    }
+    if (op->client->login == NULL || op->own || op->request.guest || op->overdue ||
+        op->refusals == REFUSALS_MAX) {
+        client_op_finish(a, CLIENT_REFUSED);
         return;
     }
-    if (!op->maybe) {
+    if (!client_op_in_doubt(op)) {
         client_op_rename(op); /* the session may keep the refusal as its answer */
     }
-    client_op_text(op, CLIENT_FAILURE_OTHER, bytes_str(""));
-    op->login++;
-    client_op_submit(op);
+    client_op_go_on(a);
 }

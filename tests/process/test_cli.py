@@ -206,11 +206,10 @@ def test_a_read_without_an_answer_times_out():
         assert b"unknown" not in r.stderr
 
 
-def test_a_time_out_names_the_node_that_runs_and_not_one_that_is_down():
+def test_a_time_out_names_the_node_that_runs_before_one_that_is_down():
     with Hanging() as endpoint:
-        r = times_out(f"no answer ({endpoint}); see 'synod status --endpoints ",
-                      "get", "a", "--endpoints", f"{endpoint},127.0.0.1:1", "--timeout", "1s")
-        assert b"refused" not in r.stderr, r
+        times_out(f"s: no answer ({endpoint}), connection refused (127.0.0.1:1); see 'synod status --endpoints ",
+                  "get", "a", "--endpoints", f"{endpoint},127.0.0.1:1", "--timeout", "1s")
 
 
 def test_a_read_goes_on_to_the_next_endpoint():

@@ -22,7 +22,7 @@ enum { READ_SIZE = 64 * 1024, SCRIPT_MAX = 64, BACKLOG = 16 };
 #define STATUS_PATH "/etcdserverpb.Maintenance/Status"
 
 struct connection {
-    uv_tcp_t tcp;
+    union uv_any_handle socket;
     struct list_node node;
     struct fake_etcd *fake;
     struct grpc *grpc;
@@ -34,18 +34,24 @@ struct connection {
 
 struct fake_etcd {
     uv_loop_t *loop;
-    uv_tcp_t listener;
+    union uv_any_handle listener;
     uv_prepare_t prepare;
     struct list connections;
-    char endpoint[32];
+    char endpoint[128];
     bool synod;
     bool drops_unread;
     bool status_hangs;
+    bool holds;
+    bool frozen;
     uint32_t handles;
     struct fake_answer script[SCRIPT_MAX];
     uint32_t script_count;
     uint32_t script_at;
     struct fake_call calls[FAKE_CALLS_MAX];
+    struct {
+        struct connection *connection; /* NULL once the call has ended */
+        uint32_t id;
+    } places[FAKE_CALLS_MAX];
     uint32_t calls_count;
     uint32_t accepted;
 };
@@ -75,8 +81,8 @@ static void on_connection_closed(uv_handle_t *handle)
 
 static void connection_close(struct connection *c)
 {
-    if (!uv_is_closing((uv_handle_t *) &c->tcp)) {
-        uv_close((uv_handle_t *) &c->tcp, on_connection_closed);
+    if (!uv_is_closing(&c->socket.handle)) {
+        uv_close(&c->socket.handle, on_connection_closed);
     }
 }
 
@@ -128,13 +134,13 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
         return;
     }
     ASSERT(f->calls_count < FAKE_CALLS_MAX);
+    f->places[f->calls_count].connection = c;
+    f->places[f->calls_count].id = begin->call;
     call = &f->calls[f->calls_count++];
     if (bytes_equal(begin->path, bytes_str(WATCH_PATH))) {
         grpc_call_set_user(g, begin->call, c); /* marks it */
     }
-    if (bytes_equal(begin->path, bytes_str(LOGIN_PATH))) {
-        grpc_call_set_user(g, begin->call, f->calls); /* marks it */
-    }
+    call->login = bytes_equal(begin->path, bytes_str(LOGIN_PATH));
     for (uint32_t i = 0; i < begin->metadata_count; i++) {
         if (bytes_equal(begin->metadata[i].name, bytes_str("token"))) {
             call->token = parse_u64(begin->metadata[i].value);
@@ -148,10 +154,41 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     }
 }
 
+/* Returns the index of an open call, or -1 for a Status. */
+static int index_of(const struct connection *c, uint32_t id)
+{
+    for (int i = (int) c->fake->calls_count - 1; i >= 0; i--) {
+        if (c->fake->places[i].connection == c && c->fake->places[i].id == id) {
+            return i;
+        }
+    }
+    return -1;
+}
+
 static void on_message(void *ctx, struct grpc *g, uint32_t id, struct blob *message)
 {
+    const struct connection *c = ctx;
+    const int i = index_of(c, id);
+    if (i >= 0) {
+        c->fake->calls[i].size = message->size;
+    }
     if (grpc_call_user(g, id) == ctx) {
         ERR_IGNORE(grpc_send(g, id, message)); /* the client may be gone */
+    }
+}
+
+static void on_end(void *ctx, struct grpc *g, uint32_t id, int status, struct bytes text,
+                   bool refused)
+{
+    const struct connection *c = ctx;
+    const int i = index_of(c, id);
+    (void) g;
+    (void) status;
+    (void) text;
+    (void) refused;
+    if (i >= 0) {
+        c->fake->calls[i].held = false;
+        c->fake->places[i].connection = NULL;
     }
 }
 
@@ -159,8 +196,7 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
 {
     struct connection *c = ctx;
     struct fake_etcd *f = c->fake;
-    struct fake_answer answer = {.action = FAKE_OK};
-    const struct Api__PutResponse empty = API__PUT_RESPONSE__INIT;
+    struct fake_answer answer = {.action = f->holds ? FAKE_SILENCE : FAKE_OK};
     if (grpc_call_user(g, id) == f) {
         if (!f->status_hangs) {
             answer_status(f, g, id);
@@ -170,7 +206,21 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
     if (f->script_at < f->script_count) {
         answer = f->script[f->script_at++];
     }
-    if (answer.action == FAKE_OK && grpc_call_user(g, id) == f->calls) {
+    const uint32_t i = (uint32_t) index_of(c, id);
+    ASSERT(i < f->calls_count);
+    f->calls[i].held = true;
+    fake_etcd_answer(f, i, answer);
+}
+
+void fake_etcd_answer(struct fake_etcd *f, uint32_t i, struct fake_answer answer)
+{
+    ASSERT(i < f->calls_count && f->calls[i].held);
+    const struct Api__PutResponse empty = API__PUT_RESPONSE__INIT;
+    struct connection *c = f->places[i].connection;
+    struct grpc *g = c->grpc;
+    const uint32_t id = f->places[i].id;
+    f->calls[i].held = answer.action == FAKE_SILENCE;
+    if (answer.action == FAKE_OK && f->calls[i].login) {
         answer_login(f, g, id);
         return;
     }
@@ -180,6 +230,7 @@ static void on_half_close(void *ctx, struct grpc *g, uint32_t id)
         break;
     case FAKE_DROP:
         c->drop = true;
+        connection_close(c);
         break;
     case FAKE_SILENCE:
         break;
@@ -209,7 +260,7 @@ static void on_written(uv_write_t *write, int status)
 static void connection_flush(struct connection *c)
 {
     uv_buf_t b;
-    if (c->drop || c->writing > 0 || uv_is_closing((uv_handle_t *) &c->tcp)) {
+    if (c->drop || c->fake->frozen || c->writing > 0 || uv_is_closing(&c->socket.handle)) {
         return;
     }
     struct bytes out = grpc_output(c->grpc);
@@ -217,7 +268,7 @@ static void connection_flush(struct connection *c)
         b = uv_buf_init((char *) (uintptr_t) out.data, (unsigned) out.size);
         c->write.data = c;
         c->writing = out.size;
-        if (uv_write(&c->write, (uv_stream_t *) &c->tcp, &b, 1, on_written) != 0) {
+        if (uv_write(&c->write, &c->socket.stream, &b, 1, on_written) != 0) {
             connection_close(c);
         }
     } else if (grpc_finished(c->grpc)) {
@@ -257,6 +308,7 @@ static void on_connection(uv_stream_t *listener, int status)
         .on_begin = on_begin,
         .on_message = on_message,
         .on_half_close = on_half_close,
+        .on_end = on_end,
         .ctx = c,
     };
     struct grpc_limits limits;
@@ -265,16 +317,17 @@ static void on_connection(uv_stream_t *listener, int status)
     grpc_limits_init(&limits);
     int err = grpc_new_server(&callbacks, &limits, &c->grpc);
     ASSERT(err == OK);
-    err = uv_tcp_init(f->loop, &c->tcp);
+    err = listener->type == UV_TCP ? uv_tcp_init(f->loop, &c->socket.tcp)
+                                   : uv_pipe_init(f->loop, &c->socket.pipe, 0);
     ASSERT(err == 0);
     c->fake = f;
     c->drop = f->drops_unread;
-    c->tcp.data = c;
+    c->socket.handle.data = c;
     list_push_back(&f->connections, &c->node);
     f->handles++;
     f->accepted++;
-    if (uv_accept(listener, (uv_stream_t *) &c->tcp) != 0 ||
-        uv_read_start((uv_stream_t *) &c->tcp, on_alloc, on_read) != 0) {
+    if (uv_accept(listener, &c->socket.stream) != 0 ||
+        uv_read_start(&c->socket.stream, on_alloc, on_read) != 0) {
         connection_close(c);
     }
 }
@@ -286,9 +339,36 @@ void fake_etcd_drop_unread(struct fake_etcd *f)
     f->drops_unread = true;
 }
 
+void fake_etcd_hold(struct fake_etcd *f)
+{
+    f->holds = true;
+}
+
+void fake_etcd_freeze(struct fake_etcd *f, bool frozen)
+{
+    f->frozen = frozen;
+}
+
 void fake_etcd_hang_status(struct fake_etcd *f)
 {
     f->status_hangs = true;
+}
+
+/* Starts a server whose listener is bound. */
+static void start(struct fake_etcd *f, uv_loop_t *loop, bool synod)
+{
+    f->loop = loop;
+    f->synod = synod;
+    f->handles = 2;
+    list_init(&f->connections);
+    int err = uv_prepare_init(loop, &f->prepare);
+    ASSERT(err == 0);
+    f->listener.handle.data = f;
+    f->prepare.data = f;
+    err = uv_listen(&f->listener.stream, BACKLOG, on_connection);
+    ASSERT(err == 0);
+    err = uv_prepare_start(&f->prepare, on_prepare);
+    ASSERT(err == 0);
 }
 
 struct fake_etcd *fake_etcd_new(struct uv_loop_s *loop, bool synod)
@@ -298,26 +378,28 @@ struct fake_etcd *fake_etcd_new(struct uv_loop_s *loop, bool synod)
     int size = sizeof address;
     int err = uv_ip4_addr("127.0.0.1", 0, &address);
     ASSERT(err == 0);
-    f->loop = loop;
-    f->synod = synod;
-    f->handles = 2;
-    list_init(&f->connections);
-    err = uv_tcp_init(loop, &f->listener);
+    err = uv_tcp_init(loop, &f->listener.tcp);
     ASSERT(err == 0);
-    err = uv_prepare_init(loop, &f->prepare);
+    err = uv_tcp_bind(&f->listener.tcp, (const struct sockaddr *) &address, 0);
     ASSERT(err == 0);
-    f->listener.data = f;
-    f->prepare.data = f;
-    err = uv_tcp_bind(&f->listener, (const struct sockaddr *) &address, 0);
-    ASSERT(err == 0);
-    err = uv_listen((uv_stream_t *) &f->listener, BACKLOG, on_connection);
-    ASSERT(err == 0);
-    err = uv_tcp_getsockname(&f->listener, (struct sockaddr *) &address, &size);
-    ASSERT(err == 0);
-    err = uv_prepare_start(&f->prepare, on_prepare);
+    start(f, loop, synod);
+    err = uv_tcp_getsockname(&f->listener.tcp, (struct sockaddr *) &address, &size);
     ASSERT(err == 0);
     (void) snprintf(f->endpoint, sizeof f->endpoint, "127.0.0.1:%u",
                     ntohs(address.sin_port)); /* it fits */
+    return f;
+}
+
+struct fake_etcd *fake_etcd_new_unix(struct uv_loop_s *loop, bool synod, const char *path)
+{
+    struct fake_etcd *f = xcalloc(1, sizeof *f);
+    const int size = snprintf(f->endpoint, sizeof f->endpoint, "unix://%s", path);
+    ASSERT(size < (int) sizeof f->endpoint);
+    int err = uv_pipe_init(loop, &f->listener.pipe, 0);
+    ASSERT(err == 0);
+    err = uv_pipe_bind(&f->listener.pipe, path);
+    ASSERT(err == 0);
+    start(f, loop, synod);
     return f;
 }
 
@@ -326,7 +408,7 @@ void fake_etcd_close(struct fake_etcd *f)
     LIST_FOR_EACH(&f->connections, node) {
         connection_close(list_entry(node, struct connection, node));
     }
-    uv_close((uv_handle_t *) &f->listener, on_handle_closed);
+    uv_close(&f->listener.handle, on_handle_closed);
     uv_close((uv_handle_t *) &f->prepare, on_handle_closed);
 }
 

@@ -11,6 +11,7 @@
 #define SYNOD_TESTS_SUPPORT_FAKE_ETCD_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct uv_loop_s;
@@ -35,6 +36,9 @@ struct fake_call {
     uint64_t session; /* from the metadata; 0: none */
     uint64_t sequence;
     uint64_t token; /* 0: none */
+    size_t size;    /* of its last message */
+    bool login;
+    bool held; /* It has met FAKE_SILENCE, and is neither answered nor canceled yet. */
 };
 
 enum { FAKE_CALLS_MAX = 256 };
@@ -42,14 +46,27 @@ enum { FAKE_CALLS_MAX = 256 };
 /* Listens on a free port of 127.0.0.1; synod: how it answers Status. Aborts on failure. */
 struct fake_etcd *fake_etcd_new(struct uv_loop_s *loop, bool synod);
 
+/* As fake_etcd_new, but on a unix socket. A client reaches that without a lookup in another thread,
+ * so a test can be repeated exactly. */
+struct fake_etcd *fake_etcd_new_unix(struct uv_loop_s *loop, bool synod, const char *path);
+
 /* Closes listener and connections; freed by later turns of the loop. */
 void fake_etcd_close(struct fake_etcd *f);
 
-/* "127.0.0.1:PORT"; lives as long as `f`. */
+/* "127.0.0.1:PORT" or "unix://PATH"; lives as long as `f`. */
 const char *fake_etcd_endpoint(const struct fake_etcd *f);
 
 /* Adds to the script. */
 void fake_etcd_then(struct fake_etcd *f, struct fake_answer answer);
+
+/* Once the script has run out, each call meets FAKE_SILENCE. */
+void fake_etcd_hold(struct fake_etcd *f);
+
+/* Answers the i-th call, which is held. */
+void fake_etcd_answer(struct fake_etcd *f, uint32_t i, struct fake_answer answer);
+
+/* A frozen server accepts connections and calls, but sends nothing until it thaws. */
+void fake_etcd_freeze(struct fake_etcd *f, bool frozen);
 
 /* Status is not answered from now on: nobody knows what it is. */
 void fake_etcd_hang_status(struct fake_etcd *f);

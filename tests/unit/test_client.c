@@ -390,7 +390,7 @@ TEST(test_client_login_goes_on_when_server_fails_or_hangs)
     }
 }
 
-TEST(test_client_wait_for_a_login_ends_with_its_connection)
+TEST(test_client_login_that_broke_is_repeated_beside_a_machine_that_is_off)
 {
     int sockets[2];
     start_servers(1, true);
@@ -400,11 +400,11 @@ TEST(test_client_wait_for_a_login_ends_with_its_connection)
     while (client_call_endpoint(client, waiting) != 1) {
         turn(UV_RUN_ONCE);
     }
-    pass(ATTEMPT_MS);
-    for (int i = 0; i < 5; i++) {
+    while (open_calls > 0) {
         turn(UV_RUN_NOWAIT);
-        assert_int_equal(client_call_endpoint(client, waiting), 1);
     }
+    assert_int_equal(results[0].r.outcome, CLIENT_OK);
+    assert_int_equal(fake_etcd_call(servers[0], 2).token, 2);
     assert_int_equal(close(sockets[0]), 0);
     assert_int_equal(close(sockets[1]), 0);
 }
