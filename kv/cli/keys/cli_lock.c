@@ -210,7 +210,14 @@ static void on_answer(void *ctx, const struct client_result *result)
     client_blocking_wake(l->cli->client);
 }
 
-/* Like cli_try, but a holder gives up as soon as it wakes from a sleep beyond its deadline. */
+/* Whether the Lock or Campaign call has failed, so that a call for its node is of no more use. */
+static bool has_left(const struct lock *l, int32_t endpoint)
+{
+    return endpoint != CLIENT_ANY && !l->queued && l->key.size == 0;
+}
+
+/* Like cli_try, but a holder gives up as soon as it wakes from a sleep beyond its deadline, and a
+ * waiter as soon as it has lost its place at that node. */
 static struct client_result ask(struct lock *l, struct client_request call,
                                 const struct ProtobufCMessage *request)
 {
@@ -220,7 +227,8 @@ static struct client_result ask(struct lock *l, struct client_request call,
     call.ctx = l;
     const uint64_t id = client_call(client, &call);
     blob_unref(call.message);
-    for (l->asking = true; l->asking && (l->key.size == 0 || !is_lost(l));) {
+    l->asking = true;
+    while (l->asking && (l->key.size == 0 || !is_lost(l)) && !has_left(l, call.endpoint)) {
         client_blocking_wait(l->cli->client, CLI_NAP_MS, -1);
     }
     client_cancel(client, id);
@@ -240,7 +248,7 @@ static bool renew(struct lock *l, int32_t endpoint)
         cli_decode(l->cli, &result, &api__lease_keep_alive_response__descriptor);
     note_denial(l, &result);
     l->gone |= lease != NULL && lease->ttl <= 0;
-    if (lease == NULL && !is_lost(l)) {
+    if (lease == NULL && !is_lost(l) && !has_left(l, endpoint)) {
         note_retry(l, &result);
     }
     if (lease == NULL || l->gone) {

@@ -34,7 +34,10 @@ struct stream {
 
     int code; /* the command ends when this is not CLI_OK */
     bool open;
-    bool answered; /* since the last check began */
+    bool answered;  /* since the last check began */
+    bool checking;  /* a check of the stream's node is open */
+    bool healthy;   /* the node has passed its last check */
+    int64_t before; /* `revision` when the last check began; no linearizable read is older */
 
     bool one_store;      /* the command must end if another store takes the place of the first */
     uint64_t cluster_id; /* 0 until a node has named it */
@@ -97,22 +100,62 @@ static bool goes_on(const struct stream *s)
     return s->code == CLI_OK && !s->cli->out_failed;
 }
 
-static struct client_result check(struct stream *s, int32_t endpoint)
+/* Returns the read with which a check begins. */
+static struct Api__RangeRequest check_begin(struct stream *s)
 {
-    struct cli *cli = s->cli;
     struct Api__RangeRequest range = API__RANGE_REQUEST__INIT;
-    const struct client_request call = {
-        .path = CLIENT_RANGE,
-        .timeout_ms = endpoint == CLIENT_ANY ? cli->timeout_ms : cli->timeout_ms / 2 + 1,
-        .endpoint = endpoint,
-    };
     range.key = PB_DATA(s->key.size > 0 ? s->key : bytes_of("", 1));
     range.count_only = true;
-    const int64_t before = s->revision; /* A linearizable read cannot be older than this. */
-    const struct client_result result = cli_try(cli, call, &range.base);
-    const Api__RangeResponse *answer = cli_decode(cli, &result, &api__range_response__descriptor);
-    expect_same_store(s, answer == NULL ? NULL : answer->header, before);
+    s->before = s->revision;
+    return range;
+}
+
+static void check_end(struct stream *s, const struct client_result *result)
+{
+    const Api__RangeResponse *answer = cli_decode(s->cli, result, &api__range_response__descriptor);
+    expect_same_store(s, answer == NULL ? NULL : answer->header, s->before);
+}
+
+static struct client_result find_node(struct stream *s)
+{
+    const struct client_request call = {.path = CLIENT_RANGE,
+                                        .timeout_ms = s->cli->timeout_ms,
+                                        .endpoint = CLIENT_ANY};
+    const struct Api__RangeRequest range = check_begin(s);
+    const struct client_result result = cli_try(s->cli, call, &range.base);
+    check_end(s, &result);
     return result;
+}
+
+static void on_checked(void *ctx, const struct client_result *result)
+{
+    struct stream *s = ctx;
+    check_end(s, result);
+    s->checking = false;
+    s->healthy = result->outcome == CLIENT_OK;
+    client_blocking_wake(s->cli->client);
+}
+
+/* Returns whether the stream's node serves. It stops waiting for that once the stream has ended. */
+static bool check_node(struct stream *s, int32_t endpoint)
+{
+    struct client *client = client_blocking_client(s->cli->client);
+    const struct Api__RangeRequest range = check_begin(s);
+    const struct client_request request = {.path = CLIENT_RANGE,
+                                           .message = pb_blob(&range.base),
+                                           .timeout_ms = s->cli->timeout_ms / 2 + 1,
+                                           .endpoint = endpoint,
+                                           .on_done = on_checked,
+                                           .ctx = s};
+    const uint64_t call = client_call(client, &request);
+    blob_unref(request.message);
+    s->checking = true;
+    s->healthy = false;
+    while (s->checking && s->open && goes_on(s)) {
+        client_blocking_wait(s->cli->client, CHECK_MS, -1);
+    }
+    client_cancel(client, call);
+    return s->healthy;
 }
 
 static void follow_at(struct stream *s, int32_t endpoint)
@@ -139,7 +182,7 @@ static void follow_at(struct stream *s, int32_t endpoint)
             break;
         }
         s->answered = false;
-        bool healthy = check(s, endpoint).outcome == CLIENT_OK;
+        bool healthy = check_node(s, endpoint);
         if (!healthy && !s->answered) { /* our work on an answer may have used up the time */
             break;
         }
@@ -158,7 +201,7 @@ static int follow(struct stream *s)
     struct retry_reasons reasons = {0};
     s->code = cli_connect(s->cli);
     while (goes_on(s)) {
-        struct client_result found = check(s, CLIENT_ANY);
+        struct client_result found = find_node(s);
         if (s->code != CLI_OK) {
             break;
         }
