@@ -25,7 +25,7 @@ struct match {
     struct table *table;
     uint32_t engines[SIDES]; /* indexes into the engines of the options */
     const char *titles[SIDES];
-    uint32_t comparisons; /* in all matches */
+    uint32_t comparisons; /* of one script, in all matches */
     uint32_t judged;      /* rows that have an interval */
     bool unfinished;      /* Some pause was not compared, because it had not ended. */
     struct advice_row rows[SITUATIONS_MAX];
@@ -272,7 +272,7 @@ static void add_match(struct ranking *r, const struct comparison *c, uint32_t fi
                       .engines = {first, second},
                       .titles = {ranking_title(o->engines[first]),
                                  ranking_title(o->engines[second])},
-                      .comparisons = count * (o->engines_count - 1)};
+                      .comparisons = SITUATION_SCRIPT_MEASURES * (o->engines_count - 1)};
     (void) snprintf(title, sizeof title, "%s against %s", m.titles[0], m.titles[1]);
     table_init(m.table, title);
     table_column(m.table, "situation", false);
@@ -308,10 +308,10 @@ static void say_method(struct ranking *r, const struct compare_options *o)
             "The numbers are means of %u trials, a number fixed before the run, and lower is "
             "better, except for throughput. "
             "An engine wins only if the confidence interval of the difference (first "
-            "engine minus second, paired by seed) excludes zero. The %u intervals are widened so "
-            "that they hold jointly with 95 %% confidence. \"No difference shown\" does not mean "
-            "equal: the interval says how large a difference may still be.",
-            o->run.trials, r->matches[0].rows * r->matches_count));
+            "engine minus second, paired by seed) excludes zero. The intervals of each script are "
+            "widened so that they hold jointly with 95 %% confidence. \"No difference shown\" does "
+            "not mean equal: the interval says how large a difference may still be.",
+            o->run.trials));
     }
 }
 

@@ -14,7 +14,7 @@
 static const uint32_t ADVISED[SITUATION_MEASURES] = {MEASURE_PAUSE, MEASURE_MAJORITY_FAILED,
                                                      MEASURE_MAJORITY_PUT, MEASURE_THROUGHPUT};
 
-/* Each row widens the intervals of all others. */
+/* A script has at most SITUATION_SCRIPT_MEASURES measures in all its rows. */
 static const struct row {
     const char *script;
     const char *title;
@@ -28,11 +28,11 @@ static const struct row {
     {"standard-follower-cut-off", "Follower cut off", MEASURES, SITUATION_PLAIN,
      "a cut-off follower"},
     {"standard-no-majority", "No majority, 2 s", MEASURES, SITUATION_PLAIN, "a lost majority"},
-    {"standard-slow-node", "Slow leader", MEASURES, SITUATION_PLAIN, "a slow leader"},
-    {"standard-packet-loss", "5 % packet loss", MEASURES, SITUATION_PLAIN, "packet loss"},
+    {"standard-slow-node", "Leader +200 ms", MEASURES, SITUATION_PLAIN, "a 200 ms slower leader"},
+    {"standard-packet-loss", "5 % loss (rough)", MEASURES, SITUATION_PLAIN, "packet loss"},
     {"standard-two-of-five-killed", "2 of 5 killed", MEASURES, SITUATION_PLAIN, "2 of 5 killed"},
     {"standard-two-of-five-cut-off", "2 of 5 cut off", MEASURES, SITUATION_PLAIN, "2 of 5 cut off"},
-    {"five-regions-fixed-leader", "5 regions", MEASURES, SITUATION_PLAIN, "5 regions"},
+    {"five-regions-fixed-leader", "5 regions, 50/s", MEASURES, SITUATION_PLAIN, "5 regions"},
     {"busy-writers-long", "64 busy writers", MEASURE_THROUGHPUT, SITUATION_BUSY, "64 busy writers"},
     {"standard-short-timeout", "Cut off, 150 ms timeout", MEASURE_PAUSE, SITUATION_OTHER, NULL},
     {"standard-at-the-leader", "Clients call the leader", MEASURE_PUT_P50, SITUATION_OTHER, NULL},

@@ -12,7 +12,11 @@
 
 /* The advice judges a script by its pause, its failed calls, its puts and its answered calls. A
  * user's script also has its downtime and its latency in the whole run. */
-enum { SITUATION_MEASURES = 4, SITUATIONS_MAX = (SITUATION_MEASURES + 2) * COMPARE_SCRIPTS_MAX };
+enum {
+    SITUATION_MEASURES = 4,
+    SITUATION_SCRIPT_MEASURES = SITUATION_MEASURES + 2,
+    SITUATIONS_MAX = SITUATION_SCRIPT_MEASURES * COMPARE_SCRIPTS_MAX,
+};
 
 /* The calls whose costs the standard screen counts. An entry without a title ends them. */
 struct situation_call {

@@ -202,8 +202,9 @@ static void add_scripts(const struct ranking *r, struct groups groups, struct ta
     const struct compare_options *o = r->comparison->options;
     char corner[TABLE_NUMBER_MAX] = "script";
     if (situation_is_standard(o)) {
-        (void) snprintf(corner, sizeof corner, "on %u nodes",
-                        o->scripts[r->situations[0].script].scenario.nodes);
+        /* The rows that keep five nodes at any --nodes say so in their titles. */
+        uint32_t nodes = o->scripts[r->situations[0].script].scenario.nodes;
+        (void) snprintf(corner, sizeof corner, "on %u%s nodes", nodes, nodes == 5 ? "" : " or 5");
     }
     table_column(t, situation_is_series(o) ? o->scripts[0].scenario.point.axis : corner, false);
     add_columns(o, groups, t);
@@ -278,7 +279,7 @@ static void say_timeout(const struct ranking *r, struct buf *out)
                timeout);
     text_add(out, "The election timeout is %s. ", timeout);
     if (!o->classic) {
-        text_add(out, "A kill costs %sless, because the peers see its connections close. ",
+        text_add(out, "A kill costs %sless, because its connections close. ",
                  o->etcd != NULL ? "Synod " : "");
     }
 }
@@ -311,11 +312,9 @@ void screen_faults(const struct ranking *r, struct table *t)
     text_add(&text, "Calls count if they begin %s, at a node that can reach a majority.",
              has_fault ? "during a fault" : "after the warm-up");
     if (situation_is_standard(o)) {
-        text_add(&text, " They time out after 500 ms. The 2 of 5 include the leader, or node 1 "
-                        "in Basic Paxos. A dash: no data.");
-        if (situation_find(o, "five-regions-fixed-leader") < o->scripts_count) {
-            text_add(&text, " The regions get 50 calls/s.");
-        }
+        text_add(&text, " They time out after 500 ms. The 2 of 5 include the leader. Node 1 "
+                        "stands in for Basic Paxos's leader. Packet loss uses a model of TCP. "
+                        "A dash: no data.");
     } else {
         text_add(&text, " A dash means that a run had no probes or no such calls, or that too "
                         "many of them failed.");
