@@ -5,61 +5,10 @@
  * A session is a function of its script. The same C runs in a browser (play_wasm.c, session.js) and
  * natively (`synod-sim frames FILE`), and gives the same frames. No I/O.
  *
- * THE SCRIPT has one command a line; `#` begins a comment. Set-up lines come first:
- *
- *     engine raft            or multipaxos, paxos
- *     nodes 3                1 to 7
- *     seed 1                 of all random time-outs
- *     break NAME             the engines must be those of tests/mutants/NAME.patch
- *     set pre_vote off       likewise check_quorum, quorum_connected: on, as in the server
- *     set delay 10ms         of a message; jitter 0ms (more delay, by chance); disk 4ms (a write)
- *     set election 300ms     heartbeat 50ms; resend 100ms; backoff 40ms (Basic Paxos, after a duel)
- *     set patience 2s        how long a client waits for its answer
- *     set entries one        a message carries one entry; or many
- *
- * The first other line starts all nodes, at time 0. Only `run` and `step` let time pass.
- *
- *     run 20ms               us, ms or s. Two runs in a row do what one of their sum does
- *     run until leader       a node leads, and has applied all its log
- *     run until leader NODE  this node has become the leader, just now or earlier
- *     run until answered     no client waits
- *     run until quiet        only idle messages, held messages and held writes are under way
- *     run until sent MESSAGES    such a message is under way
- *     step [COUNT]           to the next event that is not idle; at most 1 s
- *     put NODE [KEY] VALUE   a client's call; KEY is x unless given; at most 12 letters or digits
- *     get NODE [KEY]         a linearizable read
- *     crash NODE             it loses all that is not on its disk; what it has sent still arrives
- *     restart NODE           crashes it first if it runs; its earlier messages no longer arrive
- *     restart down           all nodes that are down
- *     isolate NODE           cuts all its links
- *     cut NODE NODE          both ways; messages are lost when they arrive
- *     heal [NODE [NODE]]     all cuts and blocks; the links of a node; one link
- *     hold NODE              its disk completes no write
- *     release NODE
- *     hold MESSAGES          these, and later ones like them, stay under way until released
- *     release MESSAGES       ends the holds that the pattern covers
- *     block MESSAGES         from now on these are lost when they arrive, until `heal`
- *     deliver MESSAGES       those under way arrive now, oldest first, even if they are held
- *     drop MESSAGES          those under way are lost
- *     timeout NODE           its election timer runs out now; Basic Paxos: its back-off ends
- *                            A candidate of Multi-Paxos then gives up, and stands at the next one
- *     timers off             from now on only `timeout` does that; or on
- *     switch ENGINE [NODE]   the cluster changes its engine, by a stop-sign in the log
- *
- * NODE is a number, `leader` (Basic Paxos: the first node that runs), or `follower` (the first
- * other node that runs); `all` suits crash, restart, hold and release. MESSAGES is an id (m17), or
- * FROM>TO with an optional type of consensus/message.h: `1>2`, `1>* accept`, `*>leader vote`.
- * Raft's requests also go by their usual names: RequestVote, AppendEntries and PreVote.
+ * THE SCRIPT is described in docs/reference/playground-language.md.
  *
  * A node treats a call as the server does. It proposes a put or forwards it to the leader, repeats
  * that until it has applied the put, and then answers. A put takes effect once.
- *
- * A session lasts at most 10 minutes and has at most 1000 calls, 16 keys and 15 switches. A link
- * carries 64 messages and holds 2 idle ones; it loses what is beyond that.
- *
- * A line that is wrong is refused, and changes nothing. A line that is right may find nothing to do
- * (no such message, no leader, a `run until` that 5 s do not fulfil): the frame lists it as
- * skipped.
  *
  * A FRAME is JSON. Times are microseconds. An epoch is text: a term ("3"), a ballot as round.node
  * ("2.1"), or "" for none. Node 0 is nobody.
