@@ -254,7 +254,9 @@ void availability_conclude(struct availability *a)
         a->longest_us = r->length_us;
     }
     end_gap(a);
-    r->result->unanswered = a->tried && !a->answered;
+    /* `expect answers` awaits the calls beyond `length`, and fails the run unless they succeed. */
+    bool must_succeed = s->answers_us != 0 && !s->classic;
+    r->result->unanswered = a->tried && !a->answered && !must_succeed;
     r->result->judged_gap_us = scenario_available_us(s) != 0 ? a->longest_us : 0;
     if (scenario_available_us(s) == 0 || a->longest_us <= scenario_available_us(s)) {
         return;
