@@ -1,6 +1,6 @@
 # The program synod-sim, and the experiments that it runs.
 
-.PHONY: check-doc-figures compare figures bench
+.PHONY: built-in-scripts check-doc-figures compare figures bench
 
 # What lab/real preloads into the nodes it runs: a library of its own, without sanitizers.
 SHIM_SRC := lab/real/shim_preload.c
@@ -58,6 +58,14 @@ compare:
 	@$(PUBLISH_COMPARISON) $(BIN)/synod-sim compare $(if $(filter-out 0,$(ALL)),,--situations) --trials $(TRIALS) \
 	  --output $(COMPARISON) $(if $(filter-out 0,$(call typed,CLASSIC)),--classic) \
 	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real) $(if $(STORE),--store '$(STORE)')
+
+# Every built-in script and series gives the result that it expects, with its default trials.
+built-in-scripts:
+	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim
+	$(BIN)/synod-sim compare --quiet --no-output
+	for series in lab/faults/series/*.fault; do \
+	  $(BIN)/synod-sim compare --quiet --no-output $$series || exit; \
+	done
 
 # The simulated figures in the README and the manual are what this source measures.
 check-doc-figures:
