@@ -65,8 +65,8 @@ static const struct cmd_flag compare_flags[] = {
     {"netns", .help = "with --real: cut links with network namespaces (needs root)"},
     {"situations", .help = "run the standard situations and print one screen (make compare)"},
     {"details", .help = "also print every measure of every script, and the confidence intervals"},
-    {"classic", .help = "turn off Synod's extensions to the papers; safety is checked, but "
-                        "`expect` lines are not"},
+    {"classic", .help = "turn off Synod's extensions to the papers, unless a series varies them; "
+                        "safety is checked, but `expect` lines are not"},
     {"list", .help = "list the scripts with their descriptions, and exit"},
     {0},
 };

@@ -57,8 +57,9 @@ const struct cmd cmd_frames = {
     .usage = "FILE.play [--text [--all]]",
     .description =
         "Runs a playground script without a browser. After each line that follows the\n"
-        "setup, it prints what the page would draw as one line of JSON. Both formats are\n"
-        "described in lab/play/play.h.\n",
+        "setup, it prints what the page would draw as one line of JSON. The script is\n"
+        "described in docs/reference/playground-language.md, and the JSON in\n"
+        "lab/play/play.h.\n",
     .notes = "Exit codes: 0 no rule was broken; 1 one was; 2 usage error or invalid line.\n",
     .flags = {flags},
     .words_max = 1,

@@ -349,6 +349,9 @@ void story_print(const struct story *story, const struct run_result *r, FILE *ou
     if (r->unchecked[0] != '\0') {
         (void) fprintf(out, "  unchecked  %s\n", r->unchecked);
     }
+    if (s->overruled[0] != '\0') {
+        (void) fprintf(out, "  overruled  %s, by --classic\n", s->overruled);
+    }
     print_clients(r, out);
     if (scenario_coordinates(s)) {
         (void) fprintf(out, "             %" PRIu64 " events watched, %" PRIu64 " leases expired\n",

@@ -113,10 +113,16 @@ static const struct experiment_kind kind = {
 };
 STATIC_ASSERT(sizeof(struct measured) % sizeof(double) == 0, "outcomes lie one after another");
 
+/* Returns whether a trial was not the run that its script is about. */
+static bool lacks_its_script(const struct measured *m)
+{
+    return m->outcome == OUTCOME_VOID || m->missing;
+}
+
 static void count_trial(struct compare_cell *cell, const struct measured *m)
 {
     cell->count++;
-    cell->unfinished |= m->unfinished;
+    cell->unfinished |= m->outcome == OUTCOME_VOID ? 0 : m->unfinished;
     cell->red += outcome_is_red(m->outcome);
     cell->undecided += m->undecided;
     cell->missed += m->outcome == OUTCOME_MISSED && !m->undecided;
@@ -125,6 +131,8 @@ static void count_trial(struct compare_cell *cell, const struct measured *m)
     cell->stranded += m->stranded;
     cell->overloaded += m->overloaded;
     cell->voids += m->outcome == OUTCOME_VOID;
+    cell->unmet += m->outcome == OUTCOME_VOID && !m->unanswered;
+    cell->never_began += m->unanswered && lacks_its_script(m);
     cell->missing += m->missing;
     if (m->missing && cell->first_missing == NULL) {
         cell->first_missing = m;
@@ -279,10 +287,15 @@ const struct measured *compare_trial(const struct comparison *c, const struct co
 double compare_mean(const struct comparison *c, const struct compare_cell *cell, uint32_t measure)
 {
     double sum = 0;
+    uint32_t count = 0;
     for (uint32_t i = 0; i < cell->count; i++) {
-        sum += measured_or_bound(compare_trial(c, cell, i), measure);
+        const struct measured *m = compare_trial(c, cell, i);
+        if (cell->never_began == 0 || !lacks_its_script(m)) {
+            sum += measured_or_bound(m, measure);
+            count++;
+        }
     }
-    return sum / cell->count;
+    return sum / count;
 }
 
 const char *compare_measure_title(const struct comparison *c, uint32_t script, uint32_t measure)

@@ -56,11 +56,13 @@ struct compare_cell {
     uint32_t missed; /* trials that are red for an `expect` line alone; their numbers count */
     uint32_t estimated, probed, stranded, overloaded; /* trials of which struct measured says so */
     uint32_t voids; /* trials that missed a `require` line; they are wrong, too */
+    uint32_t unmet; /* the void trials in which some call was answered */
+    uint32_t never_began; /* trials that are void or `missing`, and in which no call was answered */
     uint32_t missing; /* trials in which something of the script never happened */
     double offered, unsent; /* the operations of a `rate` in all trials, and those never sent */
     uint64_t unfinished;    /* This set of measures has only a lower bound in some trial. */
     bool unequal; /* The script's trials, on all engines, lost different numbers of nodes. */
-    const char *unchecked; /* the `expect` lines that a trial has skipped; NULL: none */
+    const char *unchecked; /* the lines that a trial has not checked; NULL: none */
     const char *why_skipped;
     const struct measured *first_missing;
     const struct measured *first_wrong; /* NULL: none; the first of the gravest kind */
@@ -90,7 +92,8 @@ const struct compare_cell *compare_cell(const struct comparison *c, uint32_t scr
 const struct measured *compare_trial(const struct comparison *c, const struct compare_cell *cell,
                                      uint32_t trial);
 
-/* Returns the mean of the trials, or NAN if one of them has no value. */
+/* Returns the mean of the trials, or NAN if one of them has no value. If some never began, it
+ * leaves out those and the ones that missed a step. */
 double compare_mean(const struct comparison *c, const struct compare_cell *cell, uint32_t measure);
 
 static inline bool compare_is_unfinished(const struct compare_cell *cell, uint32_t measure)

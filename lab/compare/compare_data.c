@@ -75,6 +75,9 @@ static void put_measure(struct json *j, const struct comparison *c, const struct
         json_double(j, "median_bound", median_bound);
         json_double(j, "mean_bound", mean_bound);
     }
+    if (ranking_is_partial(c, cell)) {
+        json_double(j, "mean_partial", compare_mean(c, cell, measure));
+    }
     json_begin_array(j, "samples");
     for (uint32_t i = 0; i < c->options->run.trials; i++) {
         const struct measured *m = compare_trial(c, cell, i);
@@ -192,6 +195,7 @@ static void put_cell(struct json *j, const struct comparison *c, const struct co
     json_u64(j, "undecided", cell->undecided); /* the checker gave up */
     json_u64(j, "missing", cell->missing);     /* trials in which a step never happened */
     json_u64(j, "void", cell->voids);          /* trials that missed a `require` line */
+    json_u64(j, "never_began", cell->never_began);
     json_u64(j, "missed", cell->missed);       /* red trials that only missed an `expect` line */
     json_u64(j, "wrong", cell->wrong);         /* trials that were not as the script expects */
     json_u64(j, "down_estimated", cell->estimated);

@@ -100,6 +100,16 @@ struct ranking_obstacle ranking_obstacle(const struct comparison *c,
     return (struct ranking_obstacle) {NULL, NULL};
 }
 
+bool ranking_is_partial(const struct comparison *c, const struct compare_cell *cell)
+{
+    struct compare_cell others = *cell;
+    others.wrong -= cell->voids - cell->unmet;
+    others.voids = cell->unmet;
+    others.missing = 0;
+    return cell->never_began > 0 && cell->voids + cell->missing < cell->count &&
+           ranking_obstacle(c, &others).word == NULL;
+}
+
 static bool is_overloaded_point(const struct compare_cell *cell)
 {
     return scenario_is_point(&cell->script->scenario) &&

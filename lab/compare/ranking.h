@@ -35,6 +35,10 @@ struct ranking_obstacle {
 struct ranking_obstacle ranking_obstacle(const struct comparison *c,
                                          const struct compare_cell *cell);
 
+/* Returns whether some runs of a cell never began, and the others have figures to show. The cell
+ * keeps its obstacle, so it is not ranked. */
+bool ranking_is_partial(const struct comparison *c, const struct compare_cell *cell);
+
 /* Returns why the numbers of a point of a series are not ordinary ones, in a word, or NULL. */
 const char *ranking_caveat(const struct compare_cell *cell);
 

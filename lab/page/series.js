@@ -34,13 +34,19 @@ function needsLog(values, ratio = LOG_RATIO) {
 function engineSeries(scripts, e, word) {
     const {engine} = scripts[0].engines[e];
     /** @param {SeriesCell} cell */
+    const isPartial = cell => "mean_partial" in cell.measures[word];
+    /** @param {SeriesCell} cell */
     const caveatOf = cell =>
-        [cell.caveat, cell.measures[word].unfinished && "lower bound"].filter(Boolean).join(", ");
+        [cell.caveat, isPartial(cell) && "some runs never began",
+         cell.measures[word].unfinished && "lower bound"].filter(Boolean).join(", ");
     /** @param {string} caveat */
     const pointsWith = caveat => scripts.map(({series: {value}, engines: {[e]: cell}}) => {
         const m = cell.measures[word];
-        if (cell.obstacle || caveatOf(cell) !== caveat) {
+        if (caveatOf(cell) !== caveat) {
             return [value, null];
+        }
+        if (cell.obstacle) {
+            return [value, m.mean_partial ?? null];
         }
         return m.mean === null ? [value, m.mean_bound ?? null]
             : [value, m.mean, Math.max(m.mean_low ?? m.min, 0), m.mean_high ?? m.max];

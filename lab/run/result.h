@@ -114,7 +114,7 @@ struct run_result {
                          ... */
     char text[768];   /* one line */
     char missed[640]; /* the `expect` lines that the run has missed, and by how much; "": none */
-    char unchecked[SCENARIO_UNCHECKED_MAX]; /* the `expect` lines that were skipped; "": none */
+    char unchecked[SCENARIO_UNCHECKED_MAX]; /* the lines that could not be checked; "": none */
     char unmet[640];  /* the first `require` line that the run has missed, and why; "": none */
     char skipped[96]; /* the first step that acted less often than the script says; "": none */
     char undone[192]; /* the first fault that the end of another one has undone; "": none */

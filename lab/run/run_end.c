@@ -107,15 +107,20 @@ static void check_history(struct run *r)
     }
 }
 
+/* For a classic engine, an outage is a result. */
+static bool is_excused(const struct run *r)
+{
+    return r->result->missed[0] != '\0' && r->scenario->classic && !r->scenario->expect_red;
+}
+
 /* A missed expectation fails a run last, so that every violation outranks it. */
 static void fail_if_missed(struct run *r)
 {
     struct run_result *result = r->result;
     bool missed = !result->red && result->missed[0] != '\0';
-    if (missed && r->scenario->classic && !r->scenario->expect_red) { /* An outage is a result. */
+    if (missed && is_excused(r)) {
         result->missed[0] = '\0';
         result->property[0] = '\0';
-        result->unmet[0] = '\0';
     } else if (missed) {
         result->red = true;
         result->only_missed = true;
@@ -135,8 +140,11 @@ static void finish(struct run *r)
     run_workloads_phase_begins(r);
     check_history(r);
     check_totals(r);
+    if (is_excused(r)) {
+        r->result->unmet[0] = '\0';
+    }
     if (!r->result->red) {
-        run_check_requirements(r);
+        run_check_requirements(r, is_excused(r));
     }
     fail_if_missed(r);
 }

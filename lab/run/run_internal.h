@@ -64,6 +64,7 @@ void run_end_turn(struct run *r, uint64_t now);
 void run_end_early(struct run *r); /* completes the verdict of a run that has not come to its end */
 
 /* run_require.c */
-void run_check_requirements(struct run *r); /* at the end of a run that is not red */
+/* This is for the end of a run that is not red. One that `is_excused` is held only to `never`. */
+void run_check_requirements(struct run *r, bool is_excused);
 
 #endif

@@ -3,7 +3,7 @@
  *
  * A run that misses a requirement is void: it has broken no property, but it was not the run that
  * the script is about. Basic Paxos has no leader, so if it ran at any time, nothing is required of
- * leaders and elections.
+ * leaders and elections. A condition that the run cannot observe is listed as unchecked.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -46,8 +46,18 @@ static bool always_had_leaders(const struct run *r)
 static bool can_become_true(const struct run *r, const struct scenario_when *when)
 {
     bool of_leaders = when->kind == WHEN_LEADER_CHANGES || when->kind == WHEN_LEADER_IS ||
-                      when->kind == WHEN_NO_LEADER || when->kind == WHEN_ELECTION;
+                      when->kind == WHEN_NO_LEADER || when->kind == WHEN_ELECTION ||
+                      when->kind == WHEN_LEADER_ELECTED;
     return !of_leaders || always_had_leaders(r);
+}
+
+/* A foreign store has no trace, so the run sees only its processes and its answers. */
+static bool can_observe(const struct run *r, const struct scenario_requirement *q)
+{
+    if (r->world->foreign) {
+        return q->when.kind == WHEN_STOPS || (q->never && q->when.kind == WHEN_WRITES);
+    }
+    return can_become_true(r, &q->when);
 }
 
 /* Each function below returns whether the run has met a requirement, and otherwise prints why not.
@@ -112,7 +122,11 @@ static bool is_met(const struct run *r, uint32_t index, const uint64_t *counts, 
     case REQUIRE_FAULTS:
         return faults_happened(r, counts, why);
     case REQUIRE_CONDITION:
-        return !can_become_true(r, &q->when) || often_enough(seen->times, &q->when, why);
+        if (q->never) {
+            printer_put(why, "it happened at %.3f s", (double) seen->first_us / 1e6);
+            return seen->times == 0;
+        }
+        return !can_observe(r, q) || often_enough(seen->times, &q->when, why);
     case REQUIRE_COUNT:
         return (COUNTS[q->what].simulated && r->world->real) ||
                often_enough(counts[COUNTS[q->what].counter], &q->when, why);
@@ -143,16 +157,40 @@ static void name_skipped_step(struct run *r, const uint64_t *counts)
     }
 }
 
-void run_check_requirements(struct run *r)
+/* What a run has seen before it lost sight of a condition, as by a switch of engines, counts. */
+static void list_unchecked(struct run *r)
+{
+    struct buf line;
+    buf_init(&line, SCENARIO_UNCHECKED_MAX);
+    for (uint32_t i = 0; i < r->scenario->requirements_count; i++) {
+        const struct scenario_requirement *q = &r->scenario->requirements[i];
+        bool decided = r->trigger.seen[i].times >= u64_max(q->when.times, 1);
+        if (q->kind == REQUIRE_CONDITION && !can_observe(r, q) && !decided) {
+            struct printer p = {.out = &line};
+            buf_clear(&line);
+            printer_put(&p, "`");
+            scenario_put_requirement(&p, q);
+            printer_put(&p, "`");
+            list_add(r->result->unchecked, sizeof r->result->unchecked, buf_bytes(&line));
+        }
+    }
+    buf_release(&line);
+}
+
+void run_check_requirements(struct run *r, bool is_excused)
 {
     const struct scenario *s = r->scenario;
     uint64_t counts[RUN_COUNTS];
     struct buf line;
     run_count_world(r, counts);
     name_skipped_step(r, counts);
+    list_unchecked(r);
     buf_init(&line, sizeof r->result->unmet - 1);
     for (uint32_t i = 0; i < s->requirements_count && !run_is_void(r->result); i++) {
         struct printer why = {.out = &line};
+        if (is_excused && !s->requirements[i].never) {
+            continue;
+        }
         buf_clear(&line);
         scenario_put_requirement(&why, &s->requirements[i]);
         printer_put(&why, ": ");
@@ -162,7 +200,8 @@ void run_check_requirements(struct run *r)
         }
     }
     buf_release(&line);
-    if (r->result->unanswered && scenario_rules(s)->needs_an_answer && !run_is_void(r->result)) {
+    bool needs_an_answer = scenario_rules(s)->needs_an_answer && !is_excused;
+    if (r->result->unanswered && needs_an_answer && !run_is_void(r->result)) {
         (void) snprintf(r->result->unmet, sizeof r->result->unmet, RUN_UNANSWERED_TEXT);
     }
 }

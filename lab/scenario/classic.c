@@ -3,6 +3,12 @@
  */
 #include "lab/scenario/classic.h"
 
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "lab/scenario/scenario_field.h"
+#include "lab/scenario/scenario_hint.h"
+
 enum { START_ELECTIONS = 4 };
 
 /* The first election now waits for a whole timeout, which a short warm-up does not cover. */
@@ -17,19 +23,38 @@ static void await_first_leader(struct scenario *s)
     }
 }
 
+/* A mere line cannot keep an extension on, or a script that spells out its options would never be
+ * classic. */
+static void turn_extensions_off(struct scenario *s)
+{
+    static const enum scenario_option extensions[] = {OPTION_PRE_VOTE, OPTION_CHECK_QUORUM,
+                                                      OPTION_QUORUM_CONNECTED,
+                                                      OPTION_REPLACE_SLOW_LEADER};
+    for (size_t i = 0; i < ARRAY_SIZE(extensions); i++) {
+        enum scenario_option option = extensions[i];
+        if (s->point.varies[option]) {
+            continue;
+        }
+        if (s->options_said[option] && s->options[option] != 0) {
+            char line[FIELD_TEXT_MAX];
+            (void) snprintf(line, sizeof line, "`option %s on`", scenario_option_words[option]);
+            list_add(s->overruled, sizeof s->overruled, bytes_str(line));
+        }
+        s->options[option] = 0;
+    }
+}
+
 void scenario_make_classic(struct scenario *s)
 {
     s->classic = true;
     scenario_list_expectation(s, NULL, s->unchecked);
-    s->options[OPTION_PRE_VOTE] = 0;
-    s->options[OPTION_CHECK_QUORUM] = 0;
-    s->options[OPTION_QUORUM_CONNECTED] = 0;
-    s->options[OPTION_REPLACE_SLOW_LEADER] = 0;
+    turn_extensions_off(s);
     s->mode = SCENARIO_SAFETY;
     s->hub = 0;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < s->requirements_count; i++) {
-        if (s->requirements[i].kind == REQUIRE_LEADER_AT) { /* It aims the faults. */
+        /* `leader N at` aims the faults, and `never` is what a script sets out to show. */
+        if (s->requirements[i].kind == REQUIRE_LEADER_AT || s->requirements[i].never) {
             s->requirements[kept++] = s->requirements[i];
         }
     }

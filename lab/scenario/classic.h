@@ -8,11 +8,12 @@
 
 #define CLASSIC_TEXT                                                                               \
     "Pre-vote, check-quorum, quorum-connected elections, the early election after a kill and "     \
-    "avoiding a slow node are off. Batching, pipelining, forwarding to the leader, reads without " \
-    "a log entry and the other timing rules of Basic Paxos stay on."
+    "avoiding a slow node are off, unless a series varies them. Batching, pipelining, forwarding " \
+    "to the leader, reads without a log entry and the other timing rules of Basic Paxos stay on."
 
-/* Turns the extensions off, and drops the requirements that may depend on them. Everything heals at
- * the end, so that even a cluster that was down is read back and checked. */
+/* Turns off the extensions that the scenario's series does not vary, and lists in `overruled` those
+ * that the script has turned on. Drops most requirements, since they may depend on the extensions.
+ * Everything heals at the end, so that even a cluster that was down is read back and checked. */
 void scenario_make_classic(struct scenario *s);
 
 #endif

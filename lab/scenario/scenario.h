@@ -189,7 +189,8 @@ enum scenario_engine { SCENARIO_ENGINE_SAME = 0, SCENARIO_ENGINE_NEXT = ENGINE_R
     X(INSTALLS, "snapshot installs")                                                               \
     X(OBSERVER_READS, "observer reads")                                                            \
     X(COMMIT, "commit COUNT")                                                                      \
-    X(WRITES, "writes COUNT")
+    X(WRITES, "writes COUNT")                                                                      \
+    X(LEADER_ELECTED, "leader elected")
 
 enum scenario_when_kind {
 #define X(name, form) WHEN_##name,
@@ -246,6 +247,7 @@ enum scenario_requirement_kind {
 /* What must have happened for a run to count. */
 struct scenario_requirement {
     uint8_t kind; /* enum scenario_requirement_kind */
+    bool never;   /* The condition must not become true in the span. */
     uint32_t what;
     struct scenario_when when;
     uint64_t from_us;
@@ -388,6 +390,7 @@ struct scenario_point {
     uint32_t line;                      /* The first list is in this line. */
     uint32_t nodes_line;                /* A list of nodes is in this line, or none if it is 0. */
     bool has_faults;                    /* Some point of the series has faults. */
+    bool varies[SCENARIO_OPTIONS];      /* These options differ between the points. */
     bool has_words;                     /* The axis has words such as "off" instead of numbers. */
     char value[SCENARIO_VALUE_MAX];     /* for example "300" */
     char label[2 * SCENARIO_VALUE_MAX]; /* for example "300 ms" */
@@ -411,6 +414,7 @@ struct scenario {
                      quorum; 0: all of them do */
     uint8_t priorities[SCENARIO_NODES_MAX + 1]; /* by node: as its configuration file has it */
     uint64_t options[SCENARIO_OPTIONS];
+    bool options_said[SCENARIO_OPTIONS]; /* The script has a line for these. */
     uint32_t clients;
     uint32_t streams; /* further clients, which watch */
     uint32_t holders; /* and which hold leases */
@@ -464,6 +468,7 @@ struct scenario {
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
     bool classic; /* A missed `expect` line does not fail the run; see classic.h. */
     char unchecked[SCENARIO_UNCHECKED_MAX]; /* the `expect` lines that etcd or `classic` skips */
+    char overruled[SCENARIO_UNCHECKED_MAX]; /* the `option` lines that `classic` overrules */
     struct scenario_point point;
 };
 

@@ -76,8 +76,9 @@ static int read_condition(struct reader *r, struct scenario_requirement *q)
     struct fields_seen seen = {0};
     uint32_t first = r->at;
     int err = scenario_read_condition(r, &q->when);
-    if (err != OK && r->at == first) {
-        return scenario_error(r->error, "; or faults, leader stays, leader N at, count, reached");
+    if (err != OK && r->at == first && !q->never) {
+        return scenario_error(r->error,
+                              "; or faults, leader stays, leader N at, count, reached, never");
     }
     err = err == OK ? reader_fields(r, FIELDS, "often", q, &seen) : err;
     err = err == OK ? reader_fields(r, FIELDS, "span", q, &seen) : err;
@@ -111,6 +112,7 @@ static int read_requirement(struct reader *r, struct scenario_requirement *q)
     }
     r->at = first;
     q->kind = REQUIRE_CONDITION;
+    q->never = reader_skip(r, "never");
     return read_condition(r, q);
 }
 
@@ -152,6 +154,7 @@ void scenario_put_requirement(struct printer *p, const struct scenario_requireme
         printer_fields(p, FIELDS, "span", q);
         break;
     default:
+        printer_put(p, "%s", q->never ? " never" : "");
         scenario_put_condition(p, &q->when);
         printer_fields(p, FIELDS, "span", q);
         printer_fields(p, FIELDS, "often", q);
@@ -163,6 +166,12 @@ void scenario_put_requirement(struct printer *p, const struct scenario_requireme
 
 static const char *why_impossible(const struct scenario *s, const struct scenario_requirement *q)
 {
+    if (q->never && q->when.times != 0) {
+        return "`never` takes no `times`";
+    }
+    if (q->never && (q->from_us >= s->length_us || q->to_us > s->length_us)) {
+        return "its span must lie within `length`";
+    }
     return q->when.node > s->nodes                            ? "there is no such node"
            : q->from_us > s->length_us                        ? "its time is after `length`"
            : q->to_us != 0 && q->to_us <= q->from_us          ? "`to` must be later than `from`"

@@ -357,9 +357,9 @@ static void take_about(char about[SCENARIO_ABOUT_MAX], struct bytes text)
     }
 }
 
-static bool clients_line_has(const struct parser *p, const char *word)
+static bool line_has(const struct parser *p, const char *line, const char *word)
 {
-    return p->seen.field[field_find(scenario_fields, "clients", bytes_str(word)) - scenario_fields];
+    return p->seen.field[field_find(scenario_fields, line, bytes_str(word)) - scenario_fields];
 }
 
 int scenario_parse(struct bytes text, struct scenario *ret_scenario, struct buf *error)
@@ -387,11 +387,14 @@ int scenario_parse(struct bytes text, struct scenario *ret_scenario, struct buf 
         }
     }
     buf_release(&storage);
-    const struct clients_said said = {.count = clients_line_has(&p, ""),
-                                      .think = clients_line_has(&p, "think"),
-                                      .timeout = clients_line_has(&p, "timeout"),
-                                      .early_timeout = clients_line_has(&p, "early-timeout")};
+    const struct clients_said said = {.count = line_has(&p, "clients", ""),
+                                      .think = line_has(&p, "clients", "think"),
+                                      .timeout = line_has(&p, "clients", "timeout"),
+                                      .early_timeout = line_has(&p, "clients", "early-timeout")};
     scenario_default_clients(ret_scenario, said);
+    for (uint32_t i = 0; i < SCENARIO_OPTIONS; i++) {
+        ret_scenario->options_said[i] = line_has(&p, "option", scenario_option_words[i]);
+    }
     if (err == OK && p.lines_read == 0) {
         return scenario_error(error, "the script is empty; try `at 4s crash leader for 5s`");
     }

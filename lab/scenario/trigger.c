@@ -100,9 +100,10 @@ struct happened {
     uint64_t now_us;
     uint32_t node;
     uint64_t count;
+    uint64_t count_before; /* of the commits or writes */
 };
 
-static bool holds(const struct scenario_when *when, const struct happened *h, uint32_t fired)
+static bool holds(const struct scenario_when *when, const struct happened *h, uint64_t fired)
 {
     switch (when->kind) {
     case WHEN_LEADER_IS:
@@ -117,6 +118,16 @@ static bool holds(const struct scenario_when *when, const struct happened *h, ui
     default:
         return true;
     }
+}
+
+/* For `never`, only a multiple that is reached just now counts. One from before the span does not,
+ * nor does a node that learns of an old commit. */
+static bool breaks_never(const struct trigger *t, const struct scenario_when *when,
+                         const struct happened *h)
+{
+    bool counts = when->kind == WHEN_COMMIT || when->kind == WHEN_WRITES;
+    uint64_t multiples = counts ? h->count_before / when->count : 0;
+    return h->now_us < t->scenario->length_us && holds(when, h, multiples);
 }
 
 static void see(struct trigger *t, uint32_t requirement, uint64_t now_us)
@@ -160,8 +171,11 @@ static void fire(struct trigger *t, uint8_t kind, const struct happened *h)
         }
     }
     for (uint32_t i = 0; i < s->requirements_count; i++) {
-        const struct scenario_when *when = &s->requirements[i].when;
-        if (when->kind == kind && holds(when, h, t->seen[i].times)) {
+        const struct scenario_requirement *q = &s->requirements[i];
+        if (q->when.kind != kind) {
+            continue;
+        }
+        if (q->never ? breaks_never(t, &q->when, h) : holds(&q->when, h, t->seen[i].times)) {
             see(t, i, h->now_us);
         }
     }
@@ -199,6 +213,7 @@ static void on_leader(struct trigger *t, const struct trace_event *e)
         fire(t, WHEN_LEADER_CHANGES, &h);
     }
     fire(t, WHEN_LEADER_IS, &h);
+    fire(t, WHEN_LEADER_ELECTED, &h);
 }
 
 static void leads_no_more(struct trigger *t, uint32_t node, uint64_t now_us)
@@ -254,6 +269,7 @@ void trigger_event(struct trigger *t, const struct trace_event *event)
         }
         break;
     case TRACE_COMMIT:
+        h.count_before = t->commit;
         if (event->index > t->commit) {
             t->commit = event->index;
         }
@@ -267,8 +283,9 @@ void trigger_event(struct trigger *t, const struct trace_event *event)
 
 void trigger_write(struct trigger *t, uint64_t now_us)
 {
-    t->writes++;
-    fire(t, WHEN_WRITES, &(struct happened){.now_us = now_us, .count = t->writes});
+    struct happened h = {.now_us = now_us, .count_before = t->writes};
+    h.count = ++t->writes;
+    fire(t, WHEN_WRITES, &h);
 }
 
 void trigger_down(struct trigger *t, uint32_t node, uint64_t now_us)

@@ -16,6 +16,7 @@
  *
  *     leader changes   a node becomes leader in a higher epoch than any leader before; not the
  *                      first leader there is, as nothing changes then
+ *     leader elected   the same, also of the first leader
  *     leader is N      the same of node N, also as the first
  *     no leader        the leader of the highest epoch steps down, or its process or its
  *                      configuration ends

@@ -112,6 +112,7 @@ TEST(test_roles_and_requirements_are_printed_as_they_were_read)
                                 "require leader 3 at 1s\n"
                                 "require leader is 2 from 1s to 2s times 3\n"
                                 "require writes 10\n"
+                                "require never leader elected from 1s to 2s\n"
                                 "require count joins 2\n"
                                 "require reached replica_stale\n";
     char error[TEXT_MAX];
@@ -140,12 +141,16 @@ TEST(test_roles_and_requirements_that_cannot_be_are_refused)
         {"at 1s partition leader | leader", "each node once"},
         {"at 1s partition rest", "no node is named"},
         {"require", "the line ends where a condition is expected"},
-        {"require luck", "or faults, leader stays, leader N at, count, reached"},
+        {"require luck", "or faults, leader stays, leader N at, count, reached, never"},
         {"require faults", "the script has no faults"},
         {"require leader 6 at 1s", "there is no such node"},
         {"require leader 2", "the line ends where at is expected"},
         {"require leader stays from 4s", "its time is after `length`"},
         {"require no leader from 2s to 1s", "`to` must be later than `from`"},
+        {"require never", "the line ends where a condition is expected"},
+        {"require never faults", "unknown condition"},
+        {"require never commit 1 times 2", "`never` takes no `times`"},
+        {"require never commit 1 from 1s to 9s", "its span must lie within `length`"},
         {"require count sheep 3", "unknown count; one of lost-messages,"},
         {"require reached rome", "unknown path"},
     };
@@ -159,6 +164,7 @@ TEST(test_roles_and_requirements_that_cannot_be_are_refused)
     }
 }
 
+#define NO_MAJORITY "at 1s partition 1 2 | 3 4 | 5\n"
 #define FOUR_LEADS "at 1s transfer 4\nat 1.2s transfer 4\nrequire leader 4 at 1.5s\n"
 
 /* In Basic Paxos, the first member that runs stands in for the leader. */
@@ -209,6 +215,14 @@ TEST(test_run_that_misses_a_requirement_is_void_and_not_red)
         {"raft", FOUR_LEADS "at 2s transfer 5\nrequire reached raft_transfer_done", NULL},
         {"raft", "require reached replica_stale", "never happened"},
         {"raft", "require writes 1000\nexpect red", "never happened"},
+        {"raft", NO_MAJORITY "require never leader elected from 1.1s", NULL},
+        {"raft", "require never leader elected", "it happened at 0."},
+        {"raft", "at 2s crash leader\nrequire never leader changes", "it happened at 2."},
+        {"raft", "at 2s crash leader\nrequire never leader changes to 1.9s", NULL},
+        {"raft", NO_MAJORITY "require never writes 1 from 1.2s", NULL},
+        {"raft", "require never writes 1 from 1.2s", "it happened at 1."},
+        {"paxos", NO_MAJORITY "require never commit 1 from 1.2s", NULL},
+        {"paxos", "require never commit 1 from 1.2s", "it happened at 1."},
         {"paxos", "require reached raft_transfer_done", NULL},
         {"paxos", "when no leader crash 1\nrequire faults\nrequire leader changes", NULL},
         {"paxos", "when stops 2 crash 1\nrequire faults", "never happened"},
@@ -221,6 +235,22 @@ TEST(test_run_that_misses_a_requirement_is_void_and_not_red)
         if (result.red || good != (unmet == NULL) || (!good && !strstr(result.unmet, unmet))) {
             fail_msg("case %zu: %s%s", i, result.unmet, result.text);
         }
+    }
+}
+
+TEST(test_condition_that_a_run_cannot_observe_is_unchecked)
+{
+    static const char *const cases[][3] = {
+        {"paxos", "require never leader elected from 2s", "`require never leader elected from 2s`"},
+        {"paxos", "require leader changes", "`require leader changes`"},
+        {"paxos", "require never stops 1", ""},
+        {"raft", "require never leader elected from 2s", ""},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        char crashed[TEXT_MAX];
+        struct run_result result;
+        assert_true(simulate(cases[i][0], cases[i][1], &result, crashed));
+        assert_string_equal(result.unchecked, cases[i][2]);
     }
 }
 

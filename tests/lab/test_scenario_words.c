@@ -154,7 +154,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "line 2: `5`: a drift in parts per million such as -200ppm is expected"},
         {"scenario 2\nwhen", "line 2: the line ends where a condition is expected"},
         {"scenario 2\nwhen leader",
-         "line 2: the line ends too early; go on with one of changes, is"},
+         "line 2: the line ends too early; go on with one of changes, is, elected"},
         {"scenario 2\nwhen leader is all heal", "line 2: `all`: a whole number is expected"},
         {"scenario 2\nwhen commit heal", "line 2: `heal`: a whole number is expected"},
         {"scenario 2\nwhen no leader after",

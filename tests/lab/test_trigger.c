@@ -310,3 +310,17 @@ TEST(test_trigger_read_strikes_the_observer)
     assert_due(SECOND, "1s crash 3");
     end();
 }
+
+TEST(test_trigger_never_counts_only_commits_that_are_new_in_its_span)
+{
+    begin("length 5s\nrequire never commit 1 from 2s\nrequire never commit 10 from 2s\n");
+    commits(SECOND, 15);
+    commits(2 * SECOND, 14); /* A follower catches up. */
+    commits(2 * SECOND, 15);
+    assert_int_equal(trigger.seen[0].times, 0);
+    commits(3 * SECOND, 16);
+    commits(5 * SECOND, 20); /* All faults heal at `length`. */
+    assert_int_equal(trigger.seen[0].times, 1);
+    assert_int_equal(trigger.seen[1].times, 0);
+    end();
+}

@@ -183,6 +183,21 @@ def test_the_opening_tables_follow_from_the_samples():
     assert re.search(r"\nshort +\*[\d-]+ +[\d-]+ +[\d-]+ ", r.stdout), r.stdout[-1500:]
 
 
+def test_the_verdicts_of_a_script_do_not_depend_on_other_scripts():
+    files = [write(f"{name}.fault", "length 1200ms warm-up 1s\nclients 4\n") for name in "ab"]
+    intervals = []
+    for scripts in files[:1], files:
+        expect(sim("compare", *scripts, "-e", "paxos,raft", "--trials", "6", "-o", path("alone")), GREEN)
+        rows = check_page("alone.html", [])["verdicts"][0]["rows"]
+        intervals.append([row[5].get("value") for row in rows if row[0]["link"] == "a"])
+    assert intervals[0] == intervals[1] and any(intervals[0]), intervals
+
+
+def test_a_burst_that_is_answered_after_its_length_has_a_result():
+    expect(sim("compare", "burst-on-slow-links", "-e", "raft", "--trials", "1", "--no-output"), GREEN,
+           r"\nburst-on-slow-links +- +0 +\d+\n")
+
+
 def test_higher_throughput_wins():
     file = write("busy.fault", "scenario 2\nlength 1500ms warm-up 1s\nclients 8 keys 99 think 0\nmix put 1\n")
     r = expect(sim("compare", file, "-e", "paxos,raft", "--trials", "6", "--no-output", "--details"), GREEN,
@@ -206,7 +221,7 @@ def test_every_standard_situation_has_its_numbers():
     r = expect(sim("compare", "--situations", "--trials", "1", "--nodes", "4", "-o", path("s")), GREEN,
                r"All 30 runs passed: no lost write or stale read\.\n.*\n30 of 30 runs as expected\n$")
     assert "five-regions-fixed-leader keeps its 5 nodes" in r.stderr, r.stderr
-    assert path("s.html") in r.stdout and "\non 4 nodes " in r.stdout, r.stdout
+    assert path("s.html") in r.stdout and "\non 4 or 5 nodes " in r.stdout, r.stdout
     assert "REAL=1" in r.stderr and r.stderr.count("keeps its") == 3, r.stderr
     assert "No winner is named" in r.stdout and "*" not in r.stdout, r.stdout
     data = check_page("s.html", ["standard-no-fault"])
@@ -262,6 +277,29 @@ def test_classic_makes_an_outage_a_result_and_still_checks_safety():
     expect(sim(*hub["typical"]["replay"].split()[1:]), GREEN, r"(?s)unchecked +`expect.*downtime +(19|20)\.\ds")
     stale = write("stale.fault", CONTROL.replace("red K1", "writes 99999"))
     expect(sim("compare", "--classic", stale, "-e", "raft", "--trials", "1", "--no-output"), RED, "NOT SAFE")
+
+
+def test_classic_checks_never_and_names_what_it_could_not_check():
+    lines = "length 3s\nclients 2\nat 1.5s crash leader\nexpect writes 99999\nrequire never leader changes\n"
+    r = expect(sim("compare", "--classic", write("never.fault", lines), "-e", "paxos,raft", "--trials", "1",
+                   "--no-output"), USAGE, "never on raft: VOID require never leader changes: it happened")
+    assert "not checked. Basic Paxos was not held to `require never leader changes`." in " ".join(r.stdout.split())
+
+
+def test_runs_that_never_began_are_counted_and_the_others_shown():
+    lines = ("nodes 5\noption election 150ms\noption heartbeat 75ms\noption election-spread 1ms\nlength 6s\n"
+             "network delay 5ms..10ms\nclients 4 sticky on probes on\nat 2s power-loss leader\n")
+    r = expect(sim("compare", "--classic", write("s.fault", lines), "-e", "multipaxos,raft", "--trials", "6",
+                   "-o", path("n")), USAGE)
+    data = check_page("n.html", [])
+    raft = data["scripts"][0]["engines"][1]
+    with open(path("n.csv"), encoding="utf-8", newline="") as f:
+        pauses = [float(row["pause_us"]) for row in csv.DictReader(f) if row["engine"] == "raft" and row["detect_us"]]
+    assert raft["never_began"] == raft["void"] > 0 and len(pauses) == 6 - raft["void"] - raft["missing"]
+    assert math.isclose(raft["measures"]["pause_us"]["mean_partial"], statistics.mean(pauses), rel_tol=1e-4)
+    assert re.search(rf"\ns +\d+ +\?>{statistics.mean(pauses) / 1000:.0f} ", r.stdout), r.stdout
+    assert f"{raft['void']} of 6 runs of Raft never began" in " ".join(r.stdout.split()), r.stdout
+    assert all(row[2]["text"].startswith("not compared") for row in data["verdicts"][0]["rows"])
 
 
 def test_void_trials_are_not_counted_as_red():

@@ -41,6 +41,15 @@ def test_each_point_is_the_script_with_its_values(flags):
     assert ("option pre-vote off" in Path(path("run.html")).read_text()) == bool(flags)
 
 
+def test_classic_keeps_the_option_that_a_series_varies_and_names_the_others():
+    file = write("s.fault", BRIEF + "option pre-vote {off,on}\noption check-quorum on\noption quorum-connected off\n")
+    screen, points = compare(file, "--classic", "-e", "raft", "--trials", 1)
+    assert ["option pre-vote off" in point["script"] for point in points] == [True, False]
+    assert all("option check-quorum off" in point["script"] for point in points)
+    assert re.findall(".*overrules.*", screen) == ["In s, --classic overrules `option check-quorum on`."]
+    expect(sim("run", file + "@on", "--classic", "-e", "raft"), GREEN, "overruled +`option check-quorum on`, by")
+
+
 def test_run_checks_every_point_and_other_commands_list_them():
     file = write("s.fault", BRIEF + "expect writes {1,9999,2}\n")
     expect(sim("run", file, "-e", "raft", "-q"), RED, r"(?s)^green.*@1 .*RED.*@9999 .*green.*@2 ")

@@ -152,6 +152,8 @@ enum note {
     NOTE_UNSENT,
     NOTE_UNEQUAL,
     NOTE_UNCHECKED,
+    NOTE_OVERRULED,
+    NOTE_PARTIAL,
     NOTES,
 };
 
@@ -192,24 +194,73 @@ static bool note_applies(const struct comparison *c, uint32_t script, enum note 
     return trials[note] > 0;
 }
 
-/* Names each engine's skipped `expect` lines, unless its previous script had the same ones. */
+/* Returns a cell's unchecked lines, apart from the `expect` lines that --classic skips for all. */
+static const char *unchecked_of(const struct compare_cell *cell)
+{
+    const struct scenario *s = &cell->script->scenario;
+    if (cell->unchecked == NULL) {
+        return "";
+    }
+    const char *own = cell->unchecked + (s->classic ? strlen(s->unchecked) : 0);
+    return own + strspn(own, ", ");
+}
+
+/* Names each engine's unchecked lines, unless its previous script had the same ones. */
 static void say_unchecked(const struct comparison *c, struct buf *out)
 {
+    for (uint32_t s = 0; s < c->options->scripts_count && out->size == 0; s++) {
+        if (c->options->classic && c->options->scripts[s].scenario.unchecked[0] != '\0') {
+            text_add(out, "With --classic, `expect` lines are not checked.");
+        }
+    }
     for (uint32_t e = 0; e < c->options->engines_count; e++) {
         const char *said = "";
         for (uint32_t s = 0; s < c->options->scripts_count; s++) {
             const struct compare_cell *cell = compare_cell(c, s, e);
-            if (cell->unchecked == NULL || strcmp(cell->unchecked, said) == 0) {
+            if (unchecked_of(cell)[0] == '\0' || strcmp(unchecked_of(cell), said) == 0) {
                 continue;
             }
-            if (c->options->classic) {
-                text_add(out, "With --classic, `expect` lines are not checked.");
-                return;
-            }
-            said = cell->unchecked;
+            said = unchecked_of(cell);
             text_add(out, "%s%s was not held to %s.", out->size > 0 ? " " : "",
                      ranking_title(cell->engine), said);
         }
+    }
+}
+
+/* The points of a series usually share their overruled options, and get one sentence. */
+static void say_overruled(const struct compare_options *o, struct buf *out)
+{
+    const char *said = "";
+    for (const struct compare_script *s = o->scripts; s < o->scripts + o->scripts_count; s++) {
+        const struct scenario_point *point = &s->scenario.point;
+        const char *lines = s->scenario.overruled;
+        size_t suffix = point->count > 0 ? strlen("@") + strlen(point->value) : 0;
+        if (lines[0] != '\0' && (point->index == 0 || strcmp(lines, said) != 0)) {
+            text_add(out, "%sIn %.*s, --classic overrules %s.", out->size > 0 ? " " : "",
+                     (int) (strlen(s->name) - suffix), s->name, lines);
+        }
+        said = lines;
+    }
+}
+
+static void say_partial(const struct comparison *c, struct buf *out)
+{
+    for (uint32_t i = 0; i < c->options->scripts_count * c->options->engines_count; i++) {
+        const struct compare_cell *cell = &c->cells[i];
+        uint32_t left_out = cell->voids + cell->missing;
+        if (!ranking_is_partial(c, cell)) {
+            continue;
+        }
+        text_add(out, "In %s, %u of %u runs of %s never began", cell->script->name,
+                 cell->never_began, cell->count, ranking_title(cell->engine));
+        if (left_out > cell->never_began) {
+            text_add(out, ", and %u missed a step", left_out - cell->never_began);
+        }
+        text_add(out, ". ");
+    }
+    if (out->size > 0) {
+        text_add(out, "A figure with " SCREEN_PARTIAL_MARK " is that of the other runs, and "
+                      "cannot win.");
     }
 }
 
@@ -219,6 +270,12 @@ static bool say_note(const struct comparison *c, enum note note, struct buf *out
     buf_clear(out);
     if (note == NOTE_UNCHECKED) {
         say_unchecked(c, out);
+    } else if (note == NOTE_OVERRULED) {
+        say_overruled(c->options, out);
+    } else if (note == NOTE_PARTIAL) {
+        say_partial(c, out);
+    }
+    if (NOTE_TEXTS[note] == NULL) {
         return out->size > 0;
     }
     bool series = situation_is_series(c->options);
@@ -242,16 +299,17 @@ static void set_mean(const struct comparison *c, const struct situation *s, uint
     const struct number mean = {.measure = s->measure, .stat = STAT_MEAN};
     const char *obstacle = ranking_obstacle(c, cell).word;
     char text[TABLE_NUMBER_MAX];
-    if (obstacle != NULL) {
+    bool partial = ranking_is_partial(c, cell);
+    const char *mark = partial ? SCREEN_PARTIAL_MARK : screen_mark(signs[engine]);
+    if (obstacle != NULL && !partial) {
         table_set(t, column, "%s", obstacle)->tone = cell->wrong > 0 ? TONE_BAD : TONE_QUIET;
         return;
     }
     double value = compare_mean(c, cell, s->measure);
     experiment_text(&c->e, &mean, value, text);
     struct table_cell *to =
-        table_set(t, column, "%s%s%s%s%s", screen_mark(signs[engine]),
-                  signs[engine] != 0 ? " " : "", compare_bound(cell, s->measure), text,
-                  cell->missed > 0 ? " (missed)" : "");
+        table_set(t, column, "%s%s%s%s%s", mark, mark[0] != '\0' ? " " : "",
+                  compare_bound(cell, s->measure), text, cell->missed > 0 ? " (missed)" : "");
     to->value = value;
     if (cell->missed > 0) {
         to->tone = TONE_BAD;
@@ -371,7 +429,8 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
     say_throughput(r, &text);
     table_paragraph(buf_bytes(&text), out, width);
     for (enum note note = 0; note < NOTES; note++) {
-        if ((!standard || note == NOTE_UNEQUAL) && say_note(c, note, &text)) {
+        bool is_essential = note == NOTE_UNEQUAL || note == NOTE_OVERRULED || note == NOTE_PARTIAL;
+        if ((!standard || is_essential) && say_note(c, note, &text)) {
             table_paragraph(buf_bytes(&text), out, width);
         }
     }

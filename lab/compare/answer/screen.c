@@ -144,14 +144,15 @@ static bool pause_range(const struct comparison *c, const struct compare_cell *c
 }
 
 /* A range cannot be compared with a mean, so a row has ranges for all engines or for none. A point
- * keeps the means that its plot shows, and an unfinished pause has no upper end. */
+ * keeps the means that its plot shows, and an unfinished pause or a run that never began has no
+ * upper end. */
 static bool shows_ranges(const struct comparison *c, uint32_t script)
 {
     bool varies = false;
     for (uint32_t e = 0; e < c->options->engines_count; e++) {
         const struct compare_cell *cell = compare_cell(c, script, e);
         double range_ms[2];
-        if (compare_is_unfinished(cell, MEASURE_PAUSE)) {
+        if (compare_is_unfinished(cell, MEASURE_PAUSE) || ranking_is_partial(c, cell)) {
             return false;
         }
         varies |= ranking_obstacle(c, cell).word == NULL && pause_range(c, cell, range_ms);
@@ -165,10 +166,11 @@ static void add_engine(const struct ranking *r, const struct situation *s, uint3
     const struct comparison *c = r->comparison;
     const struct compare_cell *cell = compare_cell(c, s->script, engine);
     const char *obstacle = ranking_obstacle(c, cell).word;
+    bool is_partial = ranking_is_partial(c, cell);
     bool is_point = scenario_is_point(&cell->script->scenario);
     for (uint32_t i = 0; i < groups.count; i++) {
         uint32_t column = 1 + (i * c->options->engines_count) + engine;
-        if (obstacle != NULL) {
+        if (obstacle != NULL && !is_partial) {
             table_set(t, column, "%s", i == 0 || is_point ? obstacle : "")->tone =
                 cell->wrong > 0 ? TONE_BAD : TONE_QUIET;
             continue;
@@ -177,7 +179,9 @@ static void add_engine(const struct ranking *r, const struct situation *s, uint3
         g.measure = situation_measure(c->options, cell->script, g.measure);
         int8_t sign = sign_of(r, s->script, &g, engine);
         const char *mark = screen_mark(sign);
-        if (ranking_caveat(cell) != NULL) {
+        if (is_partial) {
+            mark = SCREEN_PARTIAL_MARK;
+        } else if (ranking_caveat(cell) != NULL) {
             mark = cell->missed > 0 ? "#" : "~";
         }
         double mean = compare_mean(c, cell, g.measure);

@@ -22,6 +22,9 @@ void screen_costs(const struct comparison *c, struct table *t);
 /* Returns the mark of a number for an entry of ranking.signs, which may be "". */
 const char *screen_mark(int8_t sign);
 
+/* This marks the figures of a cell of which ranking_is_partial is true. */
+#define SCREEN_PARTIAL_MARK "?"
+
 #define SCREEN_MARKS_TEXT "* is clearly better than %s, and ! clearly worse."
 
 #endif

@@ -101,7 +101,8 @@ static bool can_see(const struct scenario_when *when)
 {
     return when->kind == WHEN_TIME || when->kind == WHEN_LEADER_CHANGES ||
            when->kind == WHEN_LEADER_IS || when->kind == WHEN_NO_LEADER ||
-           when->kind == WHEN_STOPS || when->kind == WHEN_WRITES;
+           when->kind == WHEN_LEADER_ELECTED || when->kind == WHEN_STOPS ||
+           when->kind == WHEN_WRITES;
 }
 
 static bool can_take(const struct scenario_step *step)
@@ -192,7 +193,7 @@ void etcd_drop_expectations(struct scenario *s)
     for (uint32_t i = 0; i < s->requirements_count; i++) {
         const struct scenario_requirement q = s->requirements[i];
         if (q.kind == REQUIRE_FAULTS || q.kind == REQUIRE_LEADER_AT ||
-            (q.kind == REQUIRE_CONDITION && q.when.kind == WHEN_STOPS)) {
+            q.kind == REQUIRE_CONDITION) {
             s->requirements[kept++] = q;
         }
     }

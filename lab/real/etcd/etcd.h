@@ -26,7 +26,8 @@ MUST_USE int etcd_supports(const struct scenario *s, const struct real_options *
                            struct buf *error);
 
 /* Removes what a script says about the cluster's speed and reactions, which only Synod has
- * promised. The faults and the place of the leader are still required. */
+ * promised. The faults and the place of the leader are still required, and the run decides which
+ * conditions it can check. */
 void etcd_drop_expectations(struct scenario *s);
 
 /* Returns a node's command as processes_command takes it, which the caller frees. */

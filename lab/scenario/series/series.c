@@ -400,6 +400,9 @@ static int parse_points(struct bytes text, struct series *s, struct buf *error)
     for (uint32_t i = 0; i < s->count && point.count > 0; i++) {
         for (uint32_t k = 0; k < s->count; k++) {
             s->points[i].point.has_faults |= scenario_has_faults(&s->points[k]);
+            for (uint32_t o = 0; o < SCENARIO_OPTIONS; o++) {
+                s->points[i].point.varies[o] |= s->points[i].options[o] != s->points[k].options[o];
+            }
         }
     }
     buf_release(&expanded);
