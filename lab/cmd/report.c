@@ -147,9 +147,11 @@ static void print_reds(const struct sweep *s, FILE *out)
         const struct cmd_target target = {.engine = sweep_engine(s, r->job),
                                           .seed = sweep_seed(s, r->job),
                                           .swarm = s->options->swarm};
-        (void) fprintf(out, "  %s:%" PRIu64 "  %s  at %.6f s: ", engine_name(target.engine),
-                       target.seed, r->property[0] == '\0' ? "-" : r->property,
-                       (double) r->at_us / 1e6);
+        (void) fprintf(out, "  %s:%" PRIu64 "  %s  ", engine_name(target.engine), target.seed,
+                       r->property[0] == '\0' ? "-" : r->property);
+        if (r->at_us != 0) { /* A run whose process has died has left no time. */
+            (void) fprintf(out, "at %.6f s: ", (double) r->at_us / 1e6);
+        }
         violation_print(r->text, 6, out);
         (void) fputs("      ", out);
         cmd_target_print(&target, "run", out);

@@ -121,8 +121,9 @@ static void ended(void *ctx, const struct pool_end *end)
     trial_judge(end, &slot->result);
     if (slot->result.unfinished) {
         char *text = slot->result.text;
-        (void) snprintf(text + strlen(text), sizeof slot->result.text - strlen(text), "; %s",
-                        end->late ? "unless it hangs, raise --run-limit" : "try fewer --jobs");
+        (void) snprintf(text + strlen(text), sizeof slot->result.text - strlen(text),
+                        "; this is no verdict on the engine, so %s",
+                        end->late ? "raise --run-limit unless it hangs" : "try fewer --jobs");
     }
     slot->done = true;
     slot->job = s->resumed + end->job;

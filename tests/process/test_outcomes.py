@@ -147,6 +147,9 @@ def test_a_crash_stays_red(fate):
     said = expect(with_fate(fate, "run", file), RED, f"^RED .*: the run crashed\n  what .* {fate.name}\n").stdout
     assert "no verdict" not in said and "calls" not in said, said
     expect(with_fate(fate, "compare", file, "--trials", "1", "--no-output"), RED, f"(?s){fate.name}.*1 run FAILED")
+    listed = f"raft:1  -  the process was killed by {fate.name}\n"
+    said = expect(with_fate(fate, "sweep", "--seeds", "1"), RED, listed).stdout
+    assert "no verdict" not in said, said
 
 
 @pytest.mark.needs("cc")

@@ -329,7 +329,8 @@ def test_a_run_that_is_killed_is_red_and_the_sweep_goes_on():
     signal_a_run(p, signal.SIGKILL)
     out, _ = p.communicate(timeout=300)
     assert p.returncode == RED, out
-    assert re.search(r"raft:\d+  -  at 0.000000 s: the process was killed by SIGKILL", out), out
+    assert re.search(r"raft:\d+  -  the process was killed by SIGKILL", out), out
+    assert "this is no verdict on the engine" in " ".join(out.split()), out
     assert numbers()["runs"] == 10, out
 
 
