@@ -532,6 +532,7 @@ static int execute(const struct scenario *scenario, const struct real_options *o
     err = uv_loop_close(r->loop);
     ASSERT(err == 0);
     err = r->err;
+    result->unfinished = r->cut_short && result->property[0] == '\0';
     evidence_keep(&r->evidence, options->evidence, scenario, r->folder, result);
     release(r);
     return err;

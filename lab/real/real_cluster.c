@@ -102,6 +102,14 @@ static void on_exit_of_node(void *ctx, uint32_t node, int status, const char *sa
                                                  .kind = TRACE_STOP,
                                                  .note = "the process ended"});
     node_gone(r, node);
+    bool cut_short =
+        killed && (WTERMSIG(status) == SIGKILL || strstr(said, "out of memory: ") != NULL);
+    if (cut_short && !run_is_violated(r->result)) {
+        r->cut_short = true;
+        run_fail(r->run, "", "did not finish, because node %u %s", node,
+                 WTERMSIG(status) == SIGKILL ? "was killed by SIGKILL, perhaps for lack of memory"
+                                             : "ran out of memory");
+    }
     judge(r, node, killed || strstr(said, "Sanitizer") != NULL, how, said);
 }
 

@@ -76,6 +76,7 @@ struct real {
     struct buf *error; /* of the caller */
     int err;           /* not OK: no verdict */
     bool closing;
+    bool cut_short; /* The run failed because a node lacked memory, or something else killed it. */
     bool etcd; /* The nodes run etcd, and `roles` takes the place of their traces. */
     struct etcd_roles roles;
     struct etcd_revisions revisions;

@@ -107,6 +107,37 @@ def test_a_run_without_memory_is_no_verdict(control):
     assert not re.search("FAILED|may have lost", said), said
 
 
+def children(pid):
+    return Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+
+
+@pytest.mark.parametrize(
+    "fate, code, words",
+    [
+        (signal.SIGKILL, RED, "(?s)RED .*: the run did not finish.*perhaps for lack of memory"),
+        (signal.SIGABRT, GREEN, "(?s)red, as it should be.*exited on signal 6"),
+    ],
+)
+def test_a_real_node_that_is_killed_satisfies_no_control_unless_it_crashed(fate, code, words):
+    file = write("killed.fault", "length 600s\nclients 1 rate 5\nexpect red\n")
+    with subprocess.Popen(
+        [SIM, "run", file, "--real", "-e", "raft"],
+        cwd=work,
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    ) as run:
+        try:
+            assert "watch it live" in run.stdout.readline()
+            [worker] = children(run.pid)
+            node = next(pid for pid in children(worker) if Path(f"/proc/{pid}/comm").read_text() == "synod\n")
+            os.kill(int(node), fate)
+            said = run.communicate(timeout=300)[0]
+        finally:
+            run.kill()
+    assert run.returncode == code and re.search(words, said), said
+
+
 # This library makes each run end by the signal in FATE, or else block forever. The clock of the supervising process
 # then skips the time for which it would wait.
 FATE = r"""
