@@ -176,8 +176,8 @@ static void survey(struct comparison *c, struct compare_cell *cell)
         } else if (!trial->done) {
             m->outcome = pool_end_is_crash(&trial->end) ? OUTCOME_CRASHED : OUTCOME_UNFINISHED;
             pool_end_text(&trial->end, m->text, sizeof m->text);
-            cell->cut_short += m->outcome == OUTCOME_UNFINISHED;
         }
+        cell->cut_short += m->outcome == OUTCOME_UNFINISHED;
         if (m->outcome == OUTCOME_SKIPPED) {
             cell->skipped++;
             cell->why_skipped = trial->done ? m->text : "interrupted";

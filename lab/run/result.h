@@ -107,7 +107,8 @@ struct run_result {
     bool red;
     bool only_missed; /* It is red for its `expect` lines alone, and has passed every check. */
     bool only_stuck;  /* It is red for a lack of progress, and the answers until then were right. */
-    /* With either of these two, the run's process has died, and only `red` and `text` are set. */
+    /* With either of these two, the run's process has died, and only `red` and `text` are set.
+     * A real run is also unfinished if one of its nodes was killed or lacked memory. */
     bool crashed;    /* An assertion has failed, or the like. */
     bool unfinished; /* It lacked time or memory, or was killed, which says nothing of an engine. */
     char property[8]; /* "R6"; "" when it is none of the table: a node that stopped for no reason

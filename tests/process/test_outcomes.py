@@ -1,5 +1,6 @@
 """The words and exit codes that `run` and `compare` give each outcome of a run. Programs rely on them."""
 
+import contextlib
 import csv
 import json
 import os
@@ -11,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from synod_cluster import wait_for
 from synod_sim import GREEN, RED, SIM, USAGE, expect, path, work, write
 
 CALM = "length 3s\n"
@@ -136,6 +138,27 @@ def test_a_real_node_that_is_killed_satisfies_no_control_unless_it_crashed(fate,
         finally:
             run.kill()
     assert run.returncode == code and re.search(words, said), said
+
+
+def test_a_comparison_blames_no_engine_for_a_real_node_that_is_killed():
+    def nodes_below(pid):
+        for child in children(pid):
+            yield from [child] if Path(f"/proc/{child}/comm").read_text() == "synod\n" else nodes_below(child)
+
+    def serving_node():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            nodes = list(nodes_below(run.pid))
+            return len(nodes) == 3 and nodes[0]
+
+    file = write("killed.fault", "length 600s\nclients 1 rate 5\n")
+    command = [SIM, "compare", file, "--real", "-e", "raft", "--trials", "1", "--no-output"]
+    with subprocess.Popen(command, cwd=work, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as run:
+        try:
+            os.kill(int(wait_for(serving_node, "the nodes")), signal.SIGKILL)
+            said = run.communicate(timeout=300)[0]
+        finally:
+            run.kill()
+    assert run.returncode == RED and "did not finish" in said and "FAILED" not in said, said
 
 
 # This library makes each run end by the signal in FATE, or else block forever. The clock of the supervising process
