@@ -340,5 +340,19 @@ void client_on_up(void *ctx)
 
 void client_on_greeted(void *ctx)
 {
-    server_connected(ctx, true);
+    struct client_server *e = ctx;
+    if (client_conn_grpc(e->conn) != NULL) {
+        server_connected(e, true);
+        return;
+    }
+    /* The greeting came with a GOAWAY. A call that waited on would connect again at once. */
+    LIST_FOR_EACH_SAFE(&e->waiting, node, after) {
+        struct client_attempt *a = list_entry(node, struct client_attempt, node);
+        if (a->op->hedged) {
+            a->op->connected |= client_attempt_bit(a);
+            client_attempt_explain(a, GRPC_UNAVAILABLE, CLIENT_FAILURE_OTHER,
+                                   bytes_str("the connection is going away"));
+            client_attempt_failed(a);
+        }
+    }
 }

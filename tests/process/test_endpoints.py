@@ -109,6 +109,16 @@ def test_an_error_gives_each_endpoint_its_own_cause(table, faults, code, text):
         )
 
 
+def test_endpoints_that_greet_with_a_goaway_are_named_and_get_a_back_off(table):
+    def get():
+        with endpoints(table.c, [{"draining": True}] * 2) as proxies:
+            result = synod("get", "a", names(proxies), "--timeout=1s")
+            assert all(len(proxy.sockets) < 30 for proxy in proxies)
+            return result
+
+    fails_with(get, TIMED_OUT, "the connection is going away")
+
+
 @contextlib.contextmanager
 def running(tmp_path, *words):
     """Starts a command, and yields a function that returns what it has printed."""

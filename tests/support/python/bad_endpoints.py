@@ -19,6 +19,7 @@ from synod_cluster import LOCAL, OK, TIMED_OUT, synod
 
 CHUNK = 16 * 1024
 ACKNOWLEDGMENT_MAX = 26  # Two window updates have this many bytes, and every call has more.
+SETTINGS_AND_GOAWAY = bytes.fromhex("000000 04 00 00000000  000008 07 00 00000000 00000000 00000000")
 NO_TIMEOUT = ["--timeout=1h", "--dial-timeout=1h"]
 
 
@@ -41,11 +42,13 @@ class Endpoint:
     A `fault` of "refused" has no listener, "off" drops packets, and "frozen" accepts and never speaks. Without one,
     the proxy can add a `round_trip` in seconds, pass its bytes over a `wire`, or hang up at once for its first
     `down_for` seconds. With `flights`, the node hears only this many turns of the client, and then seems to hang.
+    A `draining` proxy greets each connection with a GOAWAY.
     """
 
-    def __init__(self, node, fault=None, round_trip=0, wire=None, down_for=0, flights=None):
+    def __init__(self, node, fault=None, round_trip=0, wire=None, down_for=0, flights=None, draining=False):
         self.port, self.delay, self.wire, self.flights = node.client_port, round_trip / 2, wire, flights
         self.up_at = time.monotonic() + down_for
+        self.draining = draining
         self.missed = False  # The node has not heard a call.
         self.sockets = [listener := socket.socket()]
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, CHUNK)  # A link holds few bytes.
@@ -64,6 +67,9 @@ class Endpoint:
                 self.sockets.append(client := listener.accept()[0])
                 if time.monotonic() < self.up_at:
                     client.close()
+                    continue
+                if self.draining:
+                    client.sendall(SETTINGS_AND_GOAWAY)
                     continue
                 self.sockets.append(server := socket.create_connection(("127.0.0.1", self.port)))
                 speakers = [client]
