@@ -146,11 +146,12 @@ def test_a_comparison_blames_no_engine_for_a_real_node_that_is_killed():
             yield from [child] if Path(f"/proc/{child}/comm").read_text() == "synod\n" else nodes_below(child)
 
     def serving_node():
+        """The paused node shows that the run has begun."""
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            nodes = list(nodes_below(run.pid))
-            return len(nodes) == 3 and nodes[0]
+            paused = {pid: "State:\tT" in Path(f"/proc/{pid}/status").read_text() for pid in nodes_below(run.pid)}
+            return any(paused.values()) and min(paused, key=paused.get)
 
-    file = write("killed.fault", "length 600s\nclients 1 rate 5\n")
+    file = write("killed.fault", "length 600s\nclients 1 rate 5\nat 100ms pause 3 for 500s\n")
     command = [SIM, "compare", file, "--real", "-e", "raft", "--trials", "1", "--no-output"]
     with subprocess.Popen(command, cwd=work, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as run:
         try:
