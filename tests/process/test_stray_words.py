@@ -76,6 +76,7 @@ def test_the_value_of_a_switch_ends_no_range(c, word):
     [
         ("--prev-kv true user/7", "--prev-kv=true"),
         ("--prev-kv off user/7", "--prev-kv=off"),
+        ("--prev-kv 1 user/7", "--prev-kv=1"),
         ("user/1 --range yes", "--range=yes"),
         ("--range user/1 --range yes", "--range=yes"),
     ],

@@ -406,7 +406,7 @@ static int sort_words(struct parser *p, Api__RequestOp__RequestCase kind,
                     return fail(p, "this could delete far too much", w->text);
                 }
             }
-            if (flags && !w->quoted && stray_words_is_boolean(w->text)) {
+            if (flags && !w->quoted && stray_words_is_boolean(w->text, o.count == 1)) {
                 o.prev_kv_has_value |= word_is(w - 1, "--prev-kv");
                 o.range_has_value |= o.count == 1 && word_is(w - 1, "--range");
             }
