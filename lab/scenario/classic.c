@@ -11,12 +11,24 @@
 
 enum { START_ELECTIONS = 4 };
 
-/* The first election now waits for a whole timeout, which a short warm-up does not cover. */
+static bool forbids_something(const struct scenario *s)
+{
+    for (uint32_t i = 0; i < s->requirements_count; i++) {
+        if (s->requirements[i].never) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The first election now waits for a whole timeout, which a short warm-up does not cover. The
+ * clients start later only if no step or `never` depends on their times. */
 static void await_first_leader(struct scenario *s)
 {
     uint64_t wait_us = START_ELECTIONS * s->options[OPTION_ELECTION];
     uint64_t warm_up_us = scenario_warm_up_us(s);
-    if (s->steps_count == 0 && scenario_workload_us(s) == 0 && warm_up_us < wait_us) {
+    bool may_move = s->steps_count == 0 && !forbids_something(s);
+    if (may_move && scenario_workload_us(s) == 0 && warm_up_us < wait_us) {
         s->answers_us = wait_us;
         s->warm_up_us = wait_us + warm_up_us;
         s->length_us += wait_us;

@@ -286,6 +286,11 @@ def test_classic_checks_never_and_names_what_it_could_not_check():
     assert "not checked. Basic Paxos was not held to `require never leader changes`." in " ".join(r.stdout.split())
 
 
+def test_classic_does_not_move_the_clients_out_of_a_span():
+    script = write("span.fault", "length 2s\nclients 2\nrequire never writes 1 to 2s\n")
+    expect(sim("run", "--classic", script, "-e", "raft"), USAGE, "require never writes 1 to 2s: it happened")
+
+
 def test_runs_that_never_began_are_counted_and_the_others_shown():
     lines = ("nodes 5\noption election 150ms\noption heartbeat 75ms\noption election-spread 1ms\nlength 6s\n"
              "network delay 5ms..10ms\nclients 4 sticky on probes on\nat 2s power-loss leader\n")
