@@ -199,12 +199,25 @@ static void on_candidate(struct trigger *t, const struct trace_event *e)
     fire(t, WHEN_ELECTION, &(struct happened){.now_us = e->time_us, .node = e->node});
 }
 
+/* A node whose votes came late leads in a past epoch. No step follows, but `never` forbids it. */
+static void on_late_leader(struct trigger *t, const struct happened *h)
+{
+    for (uint32_t i = 0; i < t->scenario->requirements_count; i++) {
+        const struct scenario_requirement *q = &t->scenario->requirements[i];
+        bool of_winning = q->when.kind == WHEN_LEADER_IS || q->when.kind == WHEN_LEADER_ELECTED;
+        if (q->never && of_winning && breaks_never(t, &q->when, h)) {
+            see(t, i, h->now_us);
+        }
+    }
+}
+
 static void on_leader(struct trigger *t, const struct trace_event *e)
 {
     const struct happened h = {.now_us = e->time_us, .node = e->node};
     bool first = t->epoch == 0;
     stop_standing(t, e->node);
     if (e->epoch <= t->epoch) {
+        on_late_leader(t, &h);
         return; /* of the past: another leads already */
     }
     t->epoch = e->epoch;

@@ -324,3 +324,16 @@ TEST(test_trigger_never_counts_only_commits_that_are_new_in_its_span)
     assert_int_equal(trigger.seen[1].times, 0);
     end();
 }
+
+TEST(test_trigger_never_sees_a_leader_of_a_past_epoch)
+{
+    begin("length 5s\nrequire never leader elected from 2s\nrequire never leader is 2\n"
+          "require leader is 2\n");
+    leads(SECOND, (struct node_epoch){3, 3});
+    leads(3 * SECOND, (struct node_epoch){2, 2}); /* Its votes were delayed. */
+    assert_int_equal(trigger.seen[0].times, 1);
+    assert_int_equal(trigger.seen[1].times, 1);
+    assert_int_equal(trigger.seen[2].times, 0);
+    assert_int_equal(trigger_leader(&trigger), 3);
+    end();
+}
