@@ -185,8 +185,6 @@
     X(REPLICA_APPLY_WANTS_ROWS, "replica_apply_wants_rows", MARK_ANY)                              \
     X(REPLICA_APPLY_PAUSES, "replica_apply_pauses", MARK_ANY)                                      \
     X(REPLICA_TRIMMED, "replica_trimmed", MARK_ANY)                                                \
-    /* no later write has deleted what a trim left */                                              \
-    X(REPLICA_LOG_SWEPT, "replica_log_swept", MARK_ANY)                                            \
     X(REPLICA_HASH_COMPARED, "replica_hash_compared", MARK_ANY)                                    \
     X(REPLICA_STRAY_KEY, "replica_stray_key", MARK_ANY)                                            \
     X(REPLICA_STRAY_FOR_EARLIER_LIFE, "replica_stray_for_earlier_life", MARK_ANY)                  \
@@ -240,7 +238,9 @@
     /* A watcher skips revisions that have not changed its keys. */                                \
     X(WATCH_LEAPS, "watch_leaps", MARK_ANY)                                                        \
     /* Entries for a peer cannot be read, so the node offers a snapshot. */                        \
-    X(SNAPSHOT_FOR_FAILED_LOAD, "snapshot_for_failed_load", MARK_ANY)
+    X(SNAPSHOT_FOR_FAILED_LOAD, "snapshot_for_failed_load", MARK_ANY)                              \
+    /* No later write has deleted what a trim left. */                                             \
+    X(REPLICA_LOG_SWEPT, "replica_log_swept", MARK_ANY)
 /* clang-format on */
 
 enum mark {
