@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "consensus/mark.h"
 
 /* Goes on to the next step at a time. */
 static void skip_conditions(struct trigger *t)
@@ -199,13 +200,12 @@ static void on_candidate(struct trigger *t, const struct trace_event *e)
     fire(t, WHEN_ELECTION, &(struct happened){.now_us = e->time_us, .node = e->node});
 }
 
-/* A node whose votes came late leads in a past epoch. No step follows, but `never` forbids it. */
-static void on_late_leader(struct trigger *t, const struct happened *h)
+/* Reports an event that `never` forbids, although steps and other requirements ignore it. */
+static void fire_for_never(struct trigger *t, uint8_t kind, const struct happened *h)
 {
     for (uint32_t i = 0; i < t->scenario->requirements_count; i++) {
         const struct scenario_requirement *q = &t->scenario->requirements[i];
-        bool of_winning = q->when.kind == WHEN_LEADER_IS || q->when.kind == WHEN_LEADER_ELECTED;
-        if (q->never && of_winning && breaks_never(t, &q->when, h)) {
+        if (q->never && q->when.kind == kind && breaks_never(t, &q->when, h)) {
             see(t, i, h->now_us);
         }
     }
@@ -217,7 +217,8 @@ static void on_leader(struct trigger *t, const struct trace_event *e)
     bool first = t->epoch == 0;
     stop_standing(t, e->node);
     if (e->epoch <= t->epoch) {
-        on_late_leader(t, &h);
+        fire_for_never(t, WHEN_LEADER_IS, &h); /* Its votes came late. */
+        fire_for_never(t, WHEN_LEADER_ELECTED, &h);
         return; /* of the past: another leads already */
     }
     t->epoch = e->epoch;
@@ -272,6 +273,11 @@ void trigger_event(struct trigger *t, const struct trace_event *event)
         break;
     case TRACE_BECAME_CANDIDATE:
         on_candidate(t, event);
+        break;
+    case TRACE_MARK:
+        if (event->index == MARK_MULTIPAXOS_TRANSFER) { /* It prepares, and traces no candidacy. */
+            fire_for_never(t, WHEN_ELECTION, &h);
+        }
         break;
     case TRACE_BECAME_FOLLOWER:
         leads_no_more(t, event->node, event->time_us);

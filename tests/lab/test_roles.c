@@ -165,6 +165,7 @@ TEST(test_roles_and_requirements_that_cannot_be_are_refused)
 }
 
 #define NO_MAJORITY "at 1s partition 1 2 | 3 4 | 5\n"
+#define TRANSFER "at 1s transfer follower\n"
 #define FOUR_LEADS "at 1s transfer 4\nat 1.2s transfer 4\nrequire leader 4 at 1.5s\n"
 
 /* In Basic Paxos, the first member that runs stands in for the leader. */
@@ -219,6 +220,8 @@ TEST(test_run_that_misses_a_requirement_is_void_and_not_red)
         {"raft", "require never leader elected", "it happened at 0."},
         {"raft", "at 2s crash leader\nrequire never leader changes", "it happened at 2."},
         {"raft", "at 2s crash leader\nrequire never leader changes to 1.9s", NULL},
+        {"raft", TRANSFER "require never election starts from 1s", "it happened at 1."},
+        {"multipaxos", TRANSFER "require never election starts from 1s", "it happened at 1."},
         {"raft", NO_MAJORITY "require never writes 1 from 1.2s", NULL},
         {"raft", "require never writes 1 from 1.2s", "it happened at 1."},
         {"paxos", NO_MAJORITY "require never commit 1 from 1.2s", NULL},
