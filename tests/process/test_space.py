@@ -194,13 +194,25 @@ def test_disk_that_others_fill_stops_puts_only_without_a_quorum_that_has_space()
         c.wait_equal()
 
 
+def fill_step_by_step(c, node):
+    """A burst counts twice while it is being flushed, so its alarm may pass. This one stays."""
+    for i in range(1000):
+        result = c.cli("put", f"big{i}", "-", node=node.id, stdin="x" * (MIB // 2))
+        if result.returncode != OK:
+            assert b"space exceeded" in result.stderr, result
+            return
+        index = node.metric("etcd_server_proposals_applied_total")
+        wait_for(lambda index=index: node.metric("synod_state_durable_index") >= index, "the flush")
+
+
 @pytest.mark.parametrize("took", ["store", "others"])
 def test_verdict_on_a_short_disk_outlasts_a_restart_of_all(took):
-    with Cluster(sections=SMALL | {"timing": FAST}) as c, Disk(c, 3, "400m") as disk:
+    sections = SMALL | {"timing": FAST, "storage": SMALL["storage"] | {"flush_ms": 10}}
+    with Cluster(sections=sections) as c, Disk(c, 3, "400m") as disk:
         disk.fill(120 * MIB)  # These are the system's files.
         c.start()
         if took == "store":
-            flood(c, 100000)
+            fill_step_by_step(c, c[3])
         else:
             disk.fill(20 * MIB)
             c[3].says("is filling up with other files")
