@@ -319,6 +319,7 @@ struct grpc_progress client_attempt_progress(const struct client_attempt *a)
 static void server_connected(struct client_server *e, bool hedged)
 {
     LIST_FOR_EACH(&e->waiting, node) {
+        /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): the node is part of an attempt. */
         struct client_attempt *a = list_entry(node, struct client_attempt, node);
         if (a->op->hedged == hedged) {
             attempt_connected(a);
