@@ -385,6 +385,62 @@ def test_a_node_that_only_reads_outlasts_a_volume_that_is_away():
         c.assert_whole()
 
 
+def small_files(node):
+    """A file that is written again gets a new inode and a new time."""
+    stats = (Path(node.data_dir, name).stat() for name in ("key", "members"))
+    return [(stat.st_ino, stat.st_mtime_ns) for stat in stats]
+
+
+def await_rounds(node, count):
+    goal = node.metric("synod_scrub_rounds_total") + count
+    wait_for(lambda: node.metric("synod_scrub_rounds_total") >= goal, "rounds of the scrubber")
+
+
+@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=pytest.mark.long)])
+def test_a_read_error_in_doubt_causes_no_write(nodes):
+    def attempt(_):
+        with Troubled(nodes, scrub_bytes_per_second="8MiB", scrub_pause_ms=500) as c:
+            c.prepare()
+            c.launch()
+            c.wait_ready()
+            await_rounds(c[1], 1)
+            before = small_files(c[1])
+            with within(10):
+                c.errors[1].fail("EIO", "r")
+                c[1].says("cannot read a file")
+                await_rounds(c[1], 2)
+                c.errors[1].end()
+                c.assert_whole()
+                assert small_files(c[1]) == before
+
+    rerun_if_slow("a short trouble", attempt)
+
+
+@pytest.mark.parametrize("name", ["key", pytest.param("members", marks=pytest.mark.long)])
+def test_a_small_file_is_written_again_if_only_it_cannot_be_read(name):
+    with Troubled(1, scrub_bytes_per_second="8MiB", scrub_pause_ms=100) as c:
+        c.prepare()
+        c.launch()
+        c.wait_ready()
+        before = small_files(c[1])
+        c.errors[1].fail("EIO", "r", f"/{name}")
+        wait_for(lambda: small_files(c[1]) != before, "the file to be written again")
+
+
+@pytest.mark.long
+def test_small_files_that_are_lost_during_a_doubt_do_not_keep_a_node_from_healing():
+    with Troubled(3) as c:
+        c.prepare()
+        c.launch()
+        c.wait_ready()
+        c.errors[1].fail("EIO", "r", "/state/" + c[1].files("state/*.val")[0].name)
+        c.swap(2, "a-7")
+        c[1].says("cannot read a file")
+        strike(c[1], "rm key members")
+        wait_for(lambda: c[1].files("damaged-*") and c.serves(), "the node to heal", 3 * PATIENCE, 0.5)
+        assert "requesting a new id" not in c[1].log()
+
+
 @pytest.mark.long
 def test_a_node_reopens_a_file_whose_descriptor_stays_bad():
     with Troubled(1) as c:

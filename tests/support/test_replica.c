@@ -191,7 +191,7 @@ static int open_state(bool create, struct state **ret_machine)
 
 static int open_log(bool create, uint64_t from, struct logstore_recovery *ret)
 {
-    const struct identity identity = {.node = NODE_SELF,
+    const struct identity identity = {.node = node.options.consensus.self,
                                       .engine = engine_number(node.options.engine),
                                       .name = NODE_CLUSTER};
     const struct logstore_options options = {.create = create ? &identity : NULL,
@@ -603,7 +603,7 @@ int node_load_done(void)
 int node_hear_in(struct envelope envelope, const struct message *m)
 {
     struct message *copy = message_copy(m);
-    copy->to = copy->to == 0 ? NODE_SELF : copy->to;
+    copy->to = copy->to == 0 ? node.options.consensus.self : copy->to;
     copy->engine = copy->engine == 0 ? engine_number(node.options.engine) : copy->engine;
     if (node_key_none(&envelope.from_key)) {
         envelope.from_key = node_key_of(m->from);

@@ -8,6 +8,7 @@
 TEST_FIXTURE(node_setup, node_teardown)
 
 enum { SILENT = 0xff, BOTH = DAMAGE_LOG | DAMAGE_STATE };
+enum { SECOND_US = 1000 * 1000, NEVER = 300 };
 
 /* For some rounds of gossip, nodes 2 and 3 tell of this damage. */
 static bool may_mend(uint8_t own, uint8_t second, uint8_t third)
@@ -53,6 +54,58 @@ TEST(test_replica_disk_peers_hear_of_damage_before_the_node_goes)
     node_pass(node.options.gossip_us);
     assert_int_equal(node_sent(MSG_REPLICA_GOSSIP)->seen, DAMAGE_LOG);
     assert_false(node_status().disk.may_mend);
+}
+
+/* Makes this node the third of five, and gives it a damaged log. */
+static void start_as_the_third(void)
+{
+    node_make(node.options.engine, 5);
+    node.options.consensus.self = 3;
+    node.options.key = node_key_of(3);
+    node.options.gossip_us = SECOND_US;
+    node_start();
+    replica_disk_damaged(node.replica, DAMAGE_LOG);
+}
+
+/* Nodes 1, 2, 4 and 5 tell of this damage. Returns after how many seconds this node goes. */
+static uint32_t seconds_until_it_goes(const uint8_t damage[4])
+{
+    static const uint32_t ids[] = {1, 2, 4, 5};
+    uint32_t seconds = 0;
+    for (; seconds < NEVER && !node_status().disk.may_mend; seconds++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(ids); i++) {
+            assert_ok(
+                node_hear(ids[i], REPLICA_GOSSIP, .seen = damage[i], .hash_index = UINT32_MAX));
+        }
+        node_pass(SECOND_US);
+        node_forget_sent();
+    }
+    return seconds;
+}
+
+TEST(test_replica_disk_each_damaged_lower_id_gets_one_minute)
+{
+    for (uint32_t lower = 0; lower <= 2; lower++) {
+        const uint8_t damage[] = {lower > 0 ? DAMAGE_STATE : 0, lower > 1 ? DAMAGE_STATE : 0, 0,
+                                  DAMAGE_STATE};
+        start_as_the_third();
+        assert_in_range(seconds_until_it_goes(damage), 60 * lower + 1, 60 * lower + 10);
+    }
+}
+
+TEST(test_replica_disk_waiting_does_not_replace_a_quorum_of_sound_logs)
+{
+    start_as_the_third();
+    assert_int_equal(seconds_until_it_goes((uint8_t[]) {DAMAGE_LOG, DAMAGE_LOG, 0, 0}), NEVER);
+}
+
+TEST(test_replica_disk_two_nodes_with_bad_logs_do_not_count_on_each_other)
+{
+    enum { LOG = DAMAGE_LOG, STATE = DAMAGE_STATE };
+    start_as_the_third();
+    assert_int_equal(seconds_until_it_goes((uint8_t[]) {LOG, STATE, STATE, STATE}), NEVER);
+    start_as_the_third();
+    assert_true(seconds_until_it_goes((uint8_t[]) {STATE, STATE, STATE, LOG}) < NEVER);
 }
 
 static void outgrow_the_log(void)
