@@ -88,6 +88,19 @@ bool errno_is_medium(int number)
     return number == EIO || number == EBADMSG || number == EUCLEAN;
 }
 
+bool errno_retry_may_help(int number)
+{
+    const bool lacks_resources = number == EMFILE || number == ENFILE || number == ENOMEM;
+    const bool lacks_rights = number == EACCES || number == EPERM;
+    return lacks_resources || lacks_rights || number == ENOENT || errno_is_medium(number);
+}
+
+bool errno_restart_may_help(int number)
+{
+    return number != ENOTDIR && number != EISDIR && number != EEXIST && number != ELOOP &&
+           number != ENAMETOOLONG;
+}
+
 static ssize_t read_once(int fd, uint8_t *data, size_t size, uint64_t offset)
 {
     const ssize_t got = TEMP_FAILURE_RETRY(pread(fd, data, size, (off_t) offset));

@@ -39,6 +39,10 @@ bool errno_is_missing(int number);
 
 /* Whether this errno blames the medium, and not permissions or a lack of resources. */
 bool errno_is_medium(int number);
+/* Whether a read that has failed with this errno may work later, with the same open store. */
+bool errno_retry_may_help(int number);
+/* Whether a new start may get past this errno. It cannot if a path is wrong. */
+bool errno_restart_may_help(int number);
 
 /* A disk or file system loses data in blocks of this size, or in multiples of it. */
 enum { DURABLE_BLOCK_SIZE = 4096 };

@@ -168,9 +168,9 @@ static bool stream_fails_later(struct api_call *call, int err)
 
 const char *api_unreadable_text(const struct api *a)
 {
-    return replica_disk_status(a->replica)->damaged ? REFUSAL_OWN
+    return damage_bits(replica_damage(a->replica)) != 0 ? REFUSAL_OWN
                "this node's copy of the data is damaged; try another node"
-                                                    : api_error_of(ERR_UNREADABLE).text;
+                                                        : api_error_of(ERR_UNREADABLE).text;
 }
 
 void api_fail(struct api_call *call, int err)

@@ -200,10 +200,13 @@ static void modules_connect(struct replica *r)
                                    USES(memory), USES(to_apply)};
     r->compactor = (struct compactor) {USES(ctx), USES(members), USES(calls), USES(writes)};
     r->verifier = (struct verifier) {USES(ctx)};
-    r->disk = (struct disk_monitor) {USES(ctx),     USES(members), USES(calls),   USES(flusher),
-                                     USES(trimmer), USES(applier), USES(verifier)};
+    r->others = (struct others) {USES(members), USES(verifier)};
+    r->judge = (struct damage_judge) {USES(ctx), USES(members), USES(trimmer), USES(verifier),
+                                      USES(others)};
+    r->disk = (struct disk_monitor) {USES(ctx),     USES(calls),  USES(flusher),
+                                     USES(applier), USES(others), USES(judge)};
     r->sender = (struct snapshot_sender) {USES(ctx),    USES(members), USES(mailbox),
-                                          USES(output), USES(check),   USES(flusher), USES(disk)};
+                                          USES(output), USES(check),   USES(flusher), USES(judge)};
     r->views = (struct view_table) {USES(ctx),   USES(output),  USES(calls),
                                     USES(reads), USES(flusher), USES(applier)};
     r->log_reader = (struct log_reader) {USES(ctx), USES(output), USES(calls)};
@@ -211,8 +214,9 @@ static void modules_connect(struct replica *r)
                                              USES(calls), USES(sender),  USES(views)};
     r->space = (struct space_monitor) {USES(ctx),    USES(members), USES(output),      USES(calls),
                                        USES(writes), USES(flusher), USES(defragmenter),
-                                       USES(memory)};
-    r->reclaimer = (struct reclaimer) {USES(ctx), USES(members), USES(verifier), USES(space)};
+                                       USES(memory), USES(others)};
+    r->reclaimer = (struct reclaimer) {USES(ctx), USES(members), USES(verifier), USES(others),
+                                       USES(space)};
     r->receiver = (struct snapshot_receiver) {USES(ctx),    USES(members), USES(mailbox),
                                               USES(output), USES(disk),    USES(space),
                                               USES(reclaimer)};
@@ -434,6 +438,7 @@ static void gossip_round(struct replica *r)
     link_meter_tick(&r->meter);
     reconfig_announce(&r->reconfig);
     disk_monitor_tick(&r->disk);
+    damage_judge_tick(&r->judge);
     write_monitor_tick(&r->monitor);
     leadership_tick(&r->leadership, r->reconfig.wanted != NULL);
     if (state_check_tick(&r->check)) {
@@ -525,7 +530,7 @@ void replica_configured(struct replica *r)
 
 void replica_log_stored(struct replica *r, uint64_t write_id)
 {
-    if (write_id <= r->ctx.stored) {
+    if (write_id <= r->ctx.stored || damage_log_is_gone(&r->judge.status)) {
         return;
     }
     r->ctx.stored = write_id;
@@ -560,8 +565,8 @@ int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entr
         err = OK;
     } else if (!err_is_fatal(err)) {
         err = applier_loaded(&r->applier, err, entries);
-    } else if (r->disk.status.log_deleted) {
-        disk_monitor_load_lost(&r->disk); /* This process may hold the last copy, so it goes on. */
+    } else if (damage_log_is_gone(&r->judge.status)) {
+        r->disk.load_lost = true; /* This process may hold the last copy, so it goes on. */
         err = OK;
     } else if (load_id % 2 == 0) {
         snapshot_sender_load_failed(&r->sender, load_id / 2);
@@ -602,9 +607,9 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
     if (f->reader != NULL) {
         return fail_on(r, watch_feeder_fetched(&r->watches, f, rows, count));
     }
-    if (r->disk.status.blocked && !r->disk.flush_failed) {
+    if (r->judge.status.blocked && !r->judge.flush_failed) {
         /* The fetch has failed before. Its long wait must not pass for a hung disk now. */
-        r->disk.status.blocked = false;
+        r->judge.status.blocked = false;
         r->disk.status.hangs = NULL;
         r->disk.status.refusing = false;
     }
@@ -634,7 +639,7 @@ bool replica_fetch_failed(struct replica *r, uint64_t fetch_id)
         read_queue_fetch_failed(&r->reads, f);
     } else {
         r->fetcher.wanted_by = WANTED_UNREADABLE;
-        r->disk.status.blocked = true;
+        r->judge.status.blocked = true;
         return true;
     }
     return false;
@@ -642,8 +647,8 @@ bool replica_fetch_failed(struct replica *r, uint64_t fetch_id)
 
 void replica_flush_failed(struct replica *r)
 {
-    r->disk.flush_failed = true;
-    r->disk.status.blocked = true;
+    r->judge.flush_failed = true;
+    r->judge.status.blocked = true;
 }
 
 /* A snapshot, an empty state or a reloaded one takes the place of the present state. */
@@ -795,16 +800,17 @@ static void trim(struct replica *r)
     const uint64_t needed = snapshot_sender_needs(&r->sender);
     const bool grows = needed != UINT64_MAX && space_monitor_log_may_grow(&r->space);
     /* A sweep rewrites old rows, and a write that meets damage there would stop the node. */
-    if ((r->disk.damage & DAMAGE_LOG) == 0) {
+    if (r->judge.status.log.kind == TROUBLE_NONE) {
         trimmer_sweep(&r->trimmer);
     }
-    if (!r->disk.status.may_mend) {
+    if (!r->judge.replaceable) {
         trimmer_run(&r->trimmer, needed, grows);
         return;
     }
     /* The node may give up its state at any moment, or only in an hour. It then counts on its log
      * for all that no verified peer has applied. */
-    const uint64_t verified = disk_monitor_verified_index(&r->disk);
+    const struct peer *source = others_best_source(&r->others, 0, true);
+    const uint64_t verified = source != NULL ? source->applied : 0;
     trimmer_run(&r->trimmer, grows ? u64_min(needed, verified) : verified, true);
 }
 
@@ -862,6 +868,7 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
         return fail_on(r, err);
     }
     output_take(&r->output, ret_output);
+    damage_judge_spare_log(&r->judge, ret_output);
     list_init(&ret_output->messages);
     list_splice_back(&ret_output->messages, &r->mailbox.out);
     ret_output->configuration = formation_write(&r->formation);

@@ -33,10 +33,11 @@ static bool serves(const struct replica *r, const struct replica_status *status)
 }
 
 /* Jobs on deleted or damaged files never end either, but the disk is not to blame for that. */
-static uint32_t of_disk(const struct disk_status *disk)
+static uint32_t of_disk(const struct disk_status *disk, const struct damage_status *damage)
 {
-    uint32_t set = when(disk->log_deleted, CONDITION_LOG_DELETED);
-    set |= when(disk->blocked, disk->damaged ? CONDITION_BLOCKED : CONDITION_CANNOT_READ);
+    uint32_t set = when(damage_log_is_gone(damage), CONDITION_LOG_DELETED);
+    set |=
+        when(damage->blocked, damage_bits(damage) != 0 ? CONDITION_BLOCKED : CONDITION_CANNOT_READ);
     return set != 0 ? set : when(disk->hangs != NULL, CONDITION_DISK_HANGS);
 }
 
@@ -64,7 +65,7 @@ uint32_t replica_conditions(const struct replica *r, const struct replica_status
     const struct consensus_status *c = &status->consensus;
     const enum formation_phase phase = replica_phase(r);
     const bool elects = c->leader == 0 && engine_has_leader(engine_by_id(c->engine));
-    uint32_t set = of_disk(&status->disk) | of_state(status);
+    uint32_t set = of_disk(&status->disk, &status->damage) | of_state(status);
     set |= when(phase == FORMATION_WAITING, CONDITION_AWAITS_INIT);
     set |= when(phase == FORMATION_LISTENING, CONDITION_SEEKS_CLUSTER);
     set |= when(phase == FORMATION_MEETING, CONDITION_AWAITS_MEMBERS);

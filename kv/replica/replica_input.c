@@ -42,7 +42,7 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     if (args->session != 0 && ((args->session & SESSION_CLIENT_BIT) == 0 || args->sequence == 0)) {
         return ERR_INVALID; /* sessions without the top bit are those of nodes */
     }
-    if (r->disk.status.log_deleted || r->disk.status.blocked) {
+    if (damage_stops_writes(&r->judge.status)) {
         return ERR_UNREADABLE;
     }
     int err = admit_request(r, args->call, args->request.size, args->admission, false);
@@ -176,7 +176,7 @@ int replica_log_load(struct replica *r, uint64_t call, struct log_span span)
 
 bool replica_log_entry_damaged(const struct replica *r, uint64_t index)
 {
-    return r->log_reader.damaged == index && !r->disk.status.log_deleted;
+    return r->log_reader.damaged == index && !damage_log_is_gone(&r->judge.status);
 }
 
 struct entry_list replica_log_take(struct replica *r, uint64_t first)
@@ -342,6 +342,8 @@ void replica_memory_measured(struct replica *r, uint64_t resident_bytes)
 void replica_disk_measured(struct replica *r, const struct disk_measure *disk)
 {
     space_monitor_measured(&r->space, disk);
+    r->judge.asks = disk->asks;
+    r->judge.just_healed = disk->just_healed;
 }
 
 void replica_log_has_leftovers(struct replica *r)
@@ -354,18 +356,13 @@ void replica_reads_measured(struct replica *r, struct read_progress progress)
     r->disk.reads = progress;
 }
 
-void replica_log_deleted(struct replica *r)
+bool replica_disk_found(struct replica *r, struct disk_finding finding)
 {
-    r->disk.status.log_deleted = true;
-}
-
-void replica_disk_damaged(struct replica *r, uint8_t damage)
-{
-    if ((r->disk.damage & ~damage) != 0) {
-        verifier_withdraw(&r->verifier);
+    const bool counts = damage_judge_found(&r->judge, finding);
+    if (counts && r->judge.status.state.kind == TROUBLE_NONE) {
+        r->sender.unreadable = false;
     }
-    disk_monitor_damaged(&r->disk, damage);
-    r->sender.unreadable = r->sender.unreadable && (damage & DAMAGE_STATE) != 0;
+    return counts;
 }
 
 uint64_t replica_scrub_wanted(const struct replica *r)

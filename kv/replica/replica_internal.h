@@ -58,6 +58,8 @@ struct replica {
     struct applier applier;
     struct compactor compactor;
     struct verifier verifier;
+    struct others others;
+    struct damage_judge judge;
     struct disk_monitor disk;
     struct snapshot_sender sender;
     struct view_table views;

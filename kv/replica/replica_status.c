@@ -84,6 +84,16 @@ struct answer_feeder *replica_answer_feeder(struct replica *r)
     return &r->answers;
 }
 
+const struct damage_status *replica_damage(const struct replica *r)
+{
+    return &r->judge.status;
+}
+
+enum disk_order replica_disk_order(const struct replica *r)
+{
+    return damage_judge_order(&r->judge);
+}
+
 const struct disk_status *replica_disk_status(const struct replica *r)
 {
     return &r->disk.status;
@@ -182,6 +192,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .size_in_use = state_size_in_use(ctx->state),
         .space = space_status(r),
         .disk = r->disk.status,
+        .damage = r->judge.status,
         .incarnation = ctx->options.incarnation,
         .calls = (uint32_t) map_size(&r->calls.open),
         .caught_up = ctx->caught_up,

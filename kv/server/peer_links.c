@@ -231,7 +231,7 @@ static int make_hello(void *ctx, uint32_t to, struct buf *out)
     struct peer_hello hello;
     replica_hello(l->context->replica, to, &hello);
     server_limits_tell(l->context->options, &hello);
-    hello.damage = to == 0 ? scrubber_damage(l->disk->scrubber) : 0;
+    hello.damage = to == 0 ? damage_bits(replica_damage(l->context->replica)) : 0;
     hello.urgent_lane = true;
     hello.client_urls = peer_links_client_urls(l, l->context->dir->data.id);
     server_tls_prove(l->context->peer_tls, tls_identity_key(l->context->dir->key), to != 0, &hello);

@@ -3,7 +3,6 @@
  * in its command, or heals by its old key, or says what somebody must do
  * (docs/guide/operations.md).
  */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,7 +10,6 @@
 
 #include "base/diag.h"
 #include "base/durable.h"
-#include "base/mem.h"
 #include "base/text/shell.h"
 #include "kv/datadir/node_evidence.h"
 #include "kv/disk/remedy.h"
@@ -54,13 +52,8 @@ bool server_is_unreadable(int err, const struct error *error)
 
 bool server_failure_may_pass(int err, const struct error *error)
 {
-    static const int wrong_paths[] = {ENOTDIR, EISDIR, EEXIST, ELOOP, ENAMETOOLONG};
-    for (size_t i = 0; i < ARRAY_SIZE(wrong_paths); i++) {
-        if (error->number == wrong_paths[i]) {
-            return false;
-        }
-    }
-    return err == ERR_IO || err == ERR_NO_SPACE || server_is_unreadable(err, error);
+    const bool of_disk = err == ERR_IO || err == ERR_NO_SPACE || server_is_unreadable(err, error);
+    return of_disk && errno_restart_may_help(error->number);
 }
 
 static bool in_doubt(const struct server *s)

@@ -59,6 +59,7 @@ struct server {
     struct server_context context;
     struct api *api;
     struct trace_tap trace;
+    struct damage_report report;
     struct scrubber scrubber;
     struct disk_workers disk;
     struct peer_links links;

@@ -11,7 +11,8 @@
 static void set_found(struct node *n, bool found)
 {
     n->rot.found = found;
-    replica_disk_damaged(n->replica, found ? DAMAGE_STATE : 0);
+    const enum disk_found what = found ? FOUND_BAD_BYTES : FOUND_CLEAN_PASS;
+    replica_disk_found(n->replica, (struct disk_finding) {.store = DAMAGE_STATE, .what = what});
 }
 
 static bool is_met(struct sim *sim, struct node *n, uint32_t one_in)
@@ -95,13 +96,10 @@ void sim_rot_turn(struct sim *sim, struct node *n)
         n->rot.scrub = replica_scrub_wanted(n->replica);
         sim_io_scrub(sim, n);
     }
-    if (!n->rot.found) {
+    if (replica_disk_order(n->replica) != DISK_HEAL) {
         return;
     }
     replica_status(n->replica, &status);
-    if (!status.disk.may_mend) {
-        return;
-    }
     n->rot.stateless = status.log_first > 1;
     if (n->rot.stateless && !has_source(sim, n)) {
         run_fail(sim->run, "D15", "node %u gives up its state, although no other was verified",

@@ -254,6 +254,21 @@ void node_start_leading(void)
     node_turn();
 }
 
+void node_damage(uint8_t stores)
+{
+    for (enum disk_damage store = DAMAGE_LOG; store <= DAMAGE_STATE; store++) {
+        const enum disk_found what = (stores & store) != 0 ? FOUND_BAD_BYTES : FOUND_CLEAN_PASS;
+        const struct disk_finding finding = {store, what, .scrub_us = node.now_us};
+        const bool counts = replica_disk_found(node.replica, finding);
+        ASSERT(counts);
+    }
+}
+
+bool node_heals(void)
+{
+    return replica_disk_order(node.replica) == DISK_HEAL;
+}
+
 static void close_all(void)
 {
     struct list_node *write;

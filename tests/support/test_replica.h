@@ -99,6 +99,10 @@ void node_end(void);
  * engine: who stands in for this node, 0 itself. */
 void node_lead(uint32_t leader);
 
+/* A scrub finds wrong bytes in just these stores, which are bits of enum disk_damage. */
+void node_damage(uint8_t stores);
+bool node_heals(void);
+
 /* A turn at the present time: tick, take, collect. */
 void node_turn(void);
 /* Time moves on, then a turn. */

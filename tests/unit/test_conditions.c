@@ -12,7 +12,7 @@
 #include "tests/support/test.h"
 #include "tests/support/test_api.h"
 
-enum trouble {
+enum ailment {
     DELETED = 1 << 0,
     HANGS = 1 << 1,
     SNAPSHOT = 1 << 2,
@@ -73,9 +73,9 @@ static void cause(uint32_t troubles)
     }
     r->ctx.caught_up = true;
     r->ctx.stateless = (troubles & LOST) != 0;
-    r->disk.status.log_deleted = (troubles & DELETED) != 0;
-    r->disk.status.blocked = (troubles & BLOCKED) != 0;
-    r->disk.status.damaged = r->disk.status.blocked;
+    r->judge.status.log.kind = (troubles & DELETED) != 0 ? TROUBLE_BROKEN : TROUBLE_NONE;
+    r->judge.status.blocked = (troubles & BLOCKED) != 0;
+    r->judge.status.state.kind = r->judge.status.blocked ? TROUBLE_BROKEN : TROUBLE_NONE;
     r->disk.status.hangs = (troubles & HANGS) != 0 ? "log" : NULL;
     r->disk.status.log_wait_us = 3000000;
     r->monitor.stuck_us = (troubles & STUCK) != 0 ? 9000000 : 0;

@@ -14,7 +14,7 @@ enum { SECOND_US = 1000 * 1000, NEVER = 300 };
 static bool may_mend(uint8_t own, uint8_t second, uint8_t third)
 {
     const uint8_t damage[] = {second, third};
-    replica_disk_damaged(node.replica, own);
+    node_damage(own);
     for (uint32_t round = 0; round < 8; round++) {
         for (uint32_t i = 0; i < 2; i++) {
             if (damage[i] != SILENT) {
@@ -25,7 +25,7 @@ static bool may_mend(uint8_t own, uint8_t second, uint8_t third)
         node_pass(node.options.gossip_us);
         replica_scrubbed(node.replica, replica_scrub_wanted(node.replica));
     }
-    return node_status().disk.may_mend;
+    return node_heals();
 }
 
 TEST(test_replica_disk_log_goes_only_with_a_sound_quorum_and_a_source)
@@ -50,10 +50,10 @@ TEST(test_replica_disk_peers_hear_of_damage_before_the_node_goes)
     node_start();
     assert_false(may_mend(0, 0, 0));
     node_forget_sent();
-    replica_disk_damaged(node.replica, DAMAGE_LOG);
+    node_damage(DAMAGE_LOG);
     node_pass(node.options.gossip_us);
     assert_int_equal(node_sent(MSG_REPLICA_GOSSIP)->seen, DAMAGE_LOG);
-    assert_false(node_status().disk.may_mend);
+    assert_false(node_heals());
 }
 
 /* Makes this node the third of five, and gives it a damaged log. */
@@ -64,7 +64,7 @@ static void start_as_the_third(void)
     node.options.key = node_key_of(3);
     node.options.gossip_us = SECOND_US;
     node_start();
-    replica_disk_damaged(node.replica, DAMAGE_LOG);
+    node_damage(DAMAGE_LOG);
 }
 
 /* Nodes 1, 2, 4 and 5 tell of this damage. Returns after how many seconds this node goes. */
@@ -72,7 +72,7 @@ static uint32_t seconds_until_it_goes(const uint8_t damage[4])
 {
     static const uint32_t ids[] = {1, 2, 4, 5};
     uint32_t seconds = 0;
-    for (; seconds < NEVER && !node_status().disk.may_mend; seconds++) {
+    for (; seconds < NEVER && !node_heals(); seconds++) {
         for (uint32_t i = 0; i < ARRAY_SIZE(ids); i++) {
             assert_ok(
                 node_hear(ids[i], REPLICA_GOSSIP, .seen = damage[i], .hash_index = UINT32_MAX));

@@ -574,7 +574,8 @@ TEST(test_replica_failed_load_from_a_deleted_log_stays_open)
     }
     node.recover_from = 4;
     assert_ok(node_restart());
-    replica_log_deleted(node.replica);
+    replica_disk_found(node.replica,
+                       (struct disk_finding) {.store = DAMAGE_LOG, .what = FOUND_BROKEN});
     struct entry_list none = {0};
     assert_ok(replica_log_loaded(node.replica, node.loads[0].id, ERR_CORRUPT, &none));
     node_turn();

@@ -69,10 +69,10 @@ TEST(test_replica_log_is_swept_one_step_at_a_time_until_nothing_is_left)
 TEST(test_replica_log_is_not_swept_while_it_is_damaged)
 {
     node_start_leading();
-    replica_disk_damaged(node.replica, DAMAGE_LOG);
+    node_damage(DAMAGE_LOG);
     replica_log_has_leftovers(node.replica);
     assert_int_equal(sweeps_after_a_while(), 0);
-    replica_disk_damaged(node.replica, DAMAGE_STATE);
+    node_damage(DAMAGE_STATE);
     assert_int_equal(sweeps_after_a_while(), 1);
 }
 
@@ -283,7 +283,7 @@ TEST(test_replica_failed_snapshot_is_tried_again_unless_the_state_is_damaged)
         node_make(&scripted_leader_ops, 3);
         node.options.gossip_us = node.options.consensus.election_us;
         snapshot_begins();
-        replica_disk_damaged(node.replica, damaged ? DAMAGE_STATE : 0);
+        node_damage(damaged ? DAMAGE_STATE : 0);
         list_entry(list_first(&node.jobs), struct snapshot_job, node)->err = ERR_UNREADABLE;
         job_done(SNAPSHOT_READ);
         job_done(SNAPSHOT_CLOSE);

@@ -39,7 +39,7 @@ static struct told exchange(struct told told)
 static bool may_mend_after(struct told told)
 {
     (void) exchange(told);
-    return node_status().disk.may_mend;
+    return node_heals();
 }
 
 static void start_damaged_with_a_trimmed_log(void)
@@ -49,7 +49,7 @@ static void start_damaged_with_a_trimmed_log(void)
     node_pass(2 * node.options.flush_us);
     node_settle();
     assert_int_not_equal(node.trim.index, 0);
-    replica_disk_damaged(node.replica, DAMAGE_STATE);
+    node_damage(DAMAGE_STATE);
 }
 
 /* The driver may hold back its healing for an hour, and the log must not fill the disk meanwhile.
@@ -57,7 +57,7 @@ static void start_damaged_with_a_trimmed_log(void)
 TEST(test_replica_verify_damaged_node_trims_only_what_a_verified_peer_has_applied)
 {
     node_start_leading();
-    replica_disk_damaged(node.replica, DAMAGE_STATE);
+    node_damage(DAMAGE_STATE);
     const uint32_t request = exchange((struct told) {0}).request;
     replica_scrubbed(node.replica, replica_scrub_wanted(node.replica));
     assert_true(may_mend_after((struct told) {0}));
@@ -104,7 +104,7 @@ TEST(test_replica_verify_blocked_node_goes_unless_it_is_the_last_holder)
 TEST(test_replica_verify_whole_log_is_a_source_only_after_a_scrub)
 {
     node_start();
-    replica_disk_damaged(node.replica, DAMAGE_STATE);
+    node_damage(DAMAGE_STATE);
     assert_false(may_mend_after((struct told) {0}));
     replica_scrubbed(node.replica, replica_scrub_wanted(node.replica));
     assert_true(may_mend_after((struct told) {0}));
@@ -130,10 +130,10 @@ TEST(test_replica_verify_scrub_that_found_damage_does_not_vouch_for_the_next_sta
     const struct told asks = {.request = 7};
     node_start();
     (void) exchange(asks);
-    replica_disk_damaged(node.replica, DAMAGE_STATE);
+    node_damage(DAMAGE_STATE);
     replica_scrubbed(node.replica, replica_scrub_wanted(node.replica));
     assert_int_equal(exchange(asks).answer, 7);
-    replica_disk_damaged(node.replica, 0);
+    node_damage(0);
     assert_int_equal(exchange(asks).answer, 0);
     replica_scrubbed(node.replica, replica_scrub_wanted(node.replica));
     assert_int_equal(exchange(asks).answer, 7);

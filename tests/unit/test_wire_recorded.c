@@ -349,7 +349,7 @@ static void prepare_gossip(void)
     r->flusher.durable = 0x0e;
     r->members.settled = 0x26;
     r->disk.lag_us = 0x27;
-    r->disk.damage = DAMAGE_STATE;
+    r->judge.flaws = DAMAGE_STATE;
     r->space.measured = true;
     r->space.disk.state = 0x328;
     r->space.disk.flushed = r->flusher.flushed_bytes + state_unwritten(r->ctx.state);

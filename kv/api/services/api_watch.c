@@ -169,7 +169,8 @@ static int watch_work(struct api_call *call)
     const struct watch_call *w = call->state;
     const struct disk_status *disk = replica_disk_status(api_replica(call->api));
     if (disk->refusing && disk->sound_peer) {
-        send_away(call, disk->blocked || disk->log_deleted ? ERR_UNREADABLE : ERR_DISK_HANGS);
+        const bool unreadable = damage_stops_writes(replica_damage(api_replica(call->api)));
+        send_away(call, unreadable ? ERR_UNREADABLE : ERR_DISK_HANGS);
     }
     return w->login_ended ? api_refuse(call, GRPC_UNAVAILABLE,
                                        "this watch needs a new login, because a password or "

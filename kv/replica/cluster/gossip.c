@@ -46,7 +46,7 @@ void gossip_send(struct gossip *g)
             .settled = g->members->settled,
             .stopping = ctx->stopping,
             .disk_lag_us = g->disk->lag_us,
-            .disk_flaws = (uint8_t) (g->disk->damage | (degraded ? DISK_DEGRADED : 0U)),
+            .disk_flaws = (uint8_t) (g->disk->judge->flaws | (degraded ? DISK_DEGRADED : 0U)),
             .lease_ages = ages,
             .durable = g->flusher->durable,
             .snapshot_bytes = space_monitor_snapshot_size(g->space),

@@ -11,43 +11,15 @@ enum {
     HEADROOM_MIN = 512 * 1024,
 };
 
-/* A node trims its log only up to its durable state (R10). That gives a lower bound for a peer of
- * version 1.0.0, which does not report the index itself. */
-static uint64_t durable_index(const struct peer *peer)
-{
-    return u64_max(peer->durable, peer->applied >= peer->trimmed ? peer->trimmed : 0);
-}
-
-/* Whether a quorum of the voters, this node not included, has a state up to this index in which
- * it knows of no damage. With `verified`, only those count that have just looked. */
-static bool others_hold(const struct reclaimer *c, uint64_t index, bool verified)
-{
-    const struct members *ms = c->members;
-    uint64_t holders = 0;
-    for (uint32_t i = 0; i < ms->count; i++) {
-        const struct peer *peer = &ms->peers[i];
-        if (peer->configuration > ms->newest.number) {
-            return false; /* this node does not know yet who the voters are */
-        }
-        if (members_present(ms, peer) && peer->gossip_incarnation == peer->incarnation &&
-            (peer->disk_flaws & (DAMAGE_LOG | DAMAGE_STATE)) == 0 && durable_index(peer) >= index &&
-            (!verified || verifier_answered(c->verifier, peer))) {
-            ASSERT(peer->id != ms->ctx->self); /* a node gets no gossip from itself */
-            holders |= peer->vote;
-        }
-    }
-    return quorum_reached(&ms->voters, holders);
-}
-
 /* Returns what a state up to this index must wait for before it may be deleted. Peers are asked to
  * scrub only when nothing else is missing, so that their answers are fresh. */
 static enum snapshot_wait ask_to_drop(const struct reclaimer *c, uint64_t index)
 {
-    if (!others_hold(c, index, false)) {
+    if (!others_hold(c->others, index, false)) {
         return SNAPSHOT_WAIT_QUORUM;
     }
     verifier_ask(c->verifier);
-    return others_hold(c, index, true) ? SNAPSHOT_WAIT_NONE : SNAPSHOT_WAIT_SCRUB;
+    return others_hold(c->others, index, true) ? SNAPSHOT_WAIT_NONE : SNAPSHOT_WAIT_SCRUB;
 }
 
 static enum snapshot_wait ask_to_drop_state(const struct reclaimer *c)
@@ -135,7 +107,7 @@ enum snapshot_plan reclaimer_plan(struct reclaimer *c, const struct peer *sender
         }
         return plan;
     }
-    if (disk->evidence > 0 && others_hold(c, c->evidence_index, false)) {
+    if (disk->evidence > 0 && others_hold(c->others, c->evidence_index, false)) {
         c->wait = ask_to_drop(c, c->evidence_index);
         return PLAN_WAIT; /* reclaimer_run deletes the evidence first */
     }

@@ -22,12 +22,12 @@
 #define SYNOD_KV_REPLICA_STORAGE_RECLAIMER_H
 
 #include "kv/replica/storage/space_monitor.h"
-#include "kv/replica/storage/verifier.h"
 
 struct reclaimer {
     const struct context *ctx;
     const struct members *members;
     struct verifier *verifier;
+    const struct others *others;
     struct space_monitor *space;
     uint64_t evidence_index; /* no state that this node has set aside is newer than this */
 

@@ -247,7 +247,7 @@ static void forget_failures(struct snapshot_sender *tx)
     if (tx->ctx->now_us > tx->failed_us + pause_us) {
         tx->failed_index = 0;
     }
-    if (tx->ctx->now_us > tx->unreadable_us + pause_us && (tx->disk->damage & DAMAGE_STATE) == 0) {
+    if (tx->ctx->now_us > tx->unreadable_us + pause_us && (tx->judge->flaws & DAMAGE_STATE) == 0) {
         tx->unreadable = false;
     }
 }

@@ -21,7 +21,7 @@
 #include "kv/replica/core/mailbox.h"
 #include "kv/replica/core/state_check.h"
 #include "kv/replica/storage/chunk_ring.h"
-#include "kv/replica/storage/disk_monitor.h"
+#include "kv/replica/storage/damage_judge.h"
 
 /* The snapshot that one peer has asked for last. */
 struct source {
@@ -52,7 +52,7 @@ struct snapshot_sender {
     struct output *output;
     const struct state_check *check;
     const struct flusher *flusher;
-    const struct disk_monitor *disk;
+    const struct damage_judge *judge;
 
     struct source sources[NODES_MAX]; /* by peer.slot */
     bool unreadable;                  /* A transfer has met damage, so another would fail, too. */

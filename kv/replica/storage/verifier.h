@@ -25,7 +25,7 @@ struct verifier {
 
     uint32_t request;  /* This node's latest request. */
     uint64_t until_us; /* The request and its answers expire at this time. */
-    uint64_t asked;    /* How many requests this node has received. */
+    uint64_t asked;    /* How often a node has asked this one for a scrub. */
     uint64_t served;   /* How many of them had arrived when the last complete scrub began. */
     struct {
         struct verify_report report;
