@@ -17,6 +17,5 @@ struct budget budget_plan(size_t total)
                        .events = total / 4};
     const size_t planned = b.partial + b.turns + b.waiting + b.answers + b.output;
     ASSERT(planned <= total);
-    b.slack = total - planned;
     return b;
 }

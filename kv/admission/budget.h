@@ -9,13 +9,13 @@
 struct budget {
     size_t total; /* if the connections cost more, the heaviest client loses one */
 
-    /* These pools add up to the total. A full pool makes clients wait, and closes nothing. */
+    /* A full pool makes clients wait, and closes nothing. These five leave a part of the total
+     * free, for what is already on its way when a pool fills. */
     size_t partial; /* half-sent requests; beyond it, large ones take turns (read_gate.h) */
     size_t turns;   /* the requests whose turn it is */
     size_t waiting; /* complete requests in the fair_queue */
     size_t answers; /* encoded answers; once the connections cost this much, most are streamed */
     size_t output;  /* the output buffers of connections with streams */
-    size_t slack;   /* for what is already on its way when a pool fills */
 
     /* The replica keeps these two pools beside the total. */
     size_t results; /* large answers that are being collected or streamed */

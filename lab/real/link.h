@@ -22,7 +22,6 @@
 
 struct link_stats {
     uint64_t bytes; /* that were passed on, answers too */
-    uint64_t stalls, resets, refused;
 };
 
 struct link_layer;

@@ -196,7 +196,6 @@ static int proxy_set(struct link_layer *l, uint32_t from, uint32_t to,
     LIST_FOR_EACH_SAFE(&link->conns, node, after) {
         struct proxy_conn *c = proxy_conn_of(node);
         if (was_cut && !state->cut) {
-            link->stats.resets++;
             proxy_conn_reset(c);
         } else {
             proxy_conn_update(c);

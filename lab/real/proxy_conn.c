@@ -199,7 +199,6 @@ static uint64_t draw_repair(struct way *w, struct chunk *k, uint64_t left_us)
                                       .round_trip_us = delay.min + delay.max,
                                       .loss_permyriad = link->state.loss_permyriad};
     const struct tcp_fate fate = tcp_send(&w->sender, proxy_rng(link->proxy), packet);
-    link->stats.stalls += fate.losses;
     if (fate.saved_us != 0 && w->lost_tail != NULL) {
         w->lost_tail->due_us -= fate.saved_us;
         w->lost_tail = NULL;
@@ -235,7 +234,6 @@ static void send_chunk(struct way *w, struct chunk *k, uint64_t now_us)
             k->broken = true;
             break;
         }
-        link->stats.stalls++;
         arrives_us += stall_us;
         stall_us *= 2;
     }
@@ -264,7 +262,6 @@ static uint64_t run_way(struct way *w, uint64_t now_us)
     while (w->first != NULL && w->first != w->unsent && w->first->due_us <= now_us) {
         struct chunk *k = w->first;
         if (k->broken) {
-            c->link->stats.resets++;
             proxy_conn_reset(c);
             return UINT64_MAX;
         }
@@ -423,7 +420,6 @@ static void on_connect(uv_connect_t *request, int status)
         return;
     }
     if (status < 0) {
-        c->link->stats.refused++;
         proxy_conn_reset(c);
         return;
     }
@@ -443,7 +439,6 @@ static void dial(struct proxy_conn *c)
     (void) uv_ip4_addr("127.0.0.1", proxy_peer_port(link->proxy, c->to), &address);
     if (port_connect(&c->connect, &c->ways[PROXY_ANSWERS].tcp, (const struct sockaddr *) &address,
                      on_connect) != 0) {
-        link->stats.refused++;
         proxy_conn_reset(c);
     }
 }
@@ -471,7 +466,6 @@ void proxy_conn_accept(struct proxy_link *link, struct uv_stream_s *listener)
     }
     uv_stream_t *near = (uv_stream_t *) &c->ways[PROXY_MESSAGES].tcp;
     if (uv_accept(listener, near) != 0 || link->conns_count > PROXY_CONNS_MAX) {
-        link->stats.refused++;
         proxy_conn_reset(c);
         return;
     }
