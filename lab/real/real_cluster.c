@@ -15,7 +15,7 @@
 #include "lab/real/netns.h"
 #include "lab/real/proxy.h"
 #include "lab/real/real_internal.h"
-#include "lab/support/auth_make.h"
+#include "lab/support/api_make.h"
 #include "net/http/grpc.h"
 #include "net/tls/tls_issue.h"
 #include "proto/configuration.pb-c.h"
@@ -445,8 +445,11 @@ static void enable_auth(struct real *r)
                                         "/etcdserverpb.Auth/UserGrantRole",
                                         "/etcdserverpb.Auth/AuthEnable"};
     const void *const requests[] = {
-        USER_ADD("root", .options = API_NEW(UserAddOptions, user_add_options, .no_password = 1)),
-        USER_GRANT("root", "root"), API_NEW(AuthEnableRequest, auth_enable_request)};
+        API_NEW(AuthUserAddRequest, auth_user_add_request, .name = PB_TEXT("root"),
+                .options = API_NEW(UserAddOptions, user_add_options, .no_password = 1)),
+        API_NEW(AuthUserGrantRoleRequest, auth_user_grant_role_request, .user = PB_TEXT("root"),
+                .role = PB_TEXT("root")),
+        API_NEW(AuthEnableRequest, auth_enable_request)};
     ask(r, 1, paths[r->auth_calls % 3], requests[r->auth_calls % 3], on_auth);
 }
 
