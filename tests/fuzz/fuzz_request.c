@@ -11,8 +11,8 @@
 #include "kv/state/state.h"
 #include "kv/state/state_show.h"
 #include "kv/state/words.h"
-#include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 
 static struct state_result *apply(struct state *s, const struct command *command)
 {

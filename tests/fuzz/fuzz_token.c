@@ -11,8 +11,8 @@
 #include "kv/api/api_call.h"
 #include "kv/client/client.h"
 #include "kv/state/auth/auth.h"
-#include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 #include "tests/support/test_api.h"
 
 /* Else the node would hash an empty password, which takes long. */

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "lab/check/lincheck.h"
-#include "lab/check/lincheck_sample.h"
+#include "tests/support/lincheck_sample.h"
 #include "tests/support/test.h"
 
 enum { ERROR_MAX = 1024, FUZZ_TRIES = 20000 };

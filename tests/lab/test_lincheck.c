@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "lab/cmd/cmd.h"
-#include "lab/check/lincheck_sample.h"
+#include "tests/support/lincheck_sample.h"
 #include "tests/support/test.h"
 
 /* ---- Histories in a few words ---- */

@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "lab/check/lincheck.h"
-#include "lab/check/lincheck_sample.h"
+#include "tests/support/lincheck_sample.h"
 #include "tests/support/test.h"
 
 static uint64_t cpu_ns(void)

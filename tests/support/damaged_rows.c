@@ -11,8 +11,8 @@
 #include "kv/state/rows.h"
 #include "kv/state/session/session.h"
 #include "kv/state/timeline.h"
-#include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 
 enum { ROWS_MAX = 64, CHANGES_MAX = 32, FIELD_MAX = 1024 };
 enum { CHANGE_KEY = 1, CHANGE_INSERT = 2, CHANGE_CUT = 4, CHANGE_COPY = 8, CHANGE_UNSEALED = 255 };

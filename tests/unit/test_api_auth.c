@@ -6,8 +6,8 @@
 #include "kv/api/api_internal.h"
 #include "kv/client/client.h"
 #include "kv/watch/watch.h"
-#include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_api.h"
 

@@ -8,9 +8,9 @@
 #include "kv/client/client.h"
 #include "kv/datadir/node_data.h"
 #include "kv/state/auth/auth.h"
-#include "lab/support/auth_make.h"
 #include "proto/live.pb-c.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_api.h"
 

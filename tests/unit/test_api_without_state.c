@@ -11,10 +11,10 @@
 #include "kv/api/api_call.h"
 #include "kv/datadir/node_data.h"
 #include "kv/state/auth/auth.h"
-#include "lab/support/auth_make.h"
 #include "proto/live.pb-c.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_api.h"
 

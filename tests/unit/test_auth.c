@@ -4,8 +4,8 @@
 #include "base/rng.h"
 #include "kv/state/auth/auth.h"
 #include "kv/state/session/session.h"
-#include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 

@@ -3,8 +3,8 @@
  * (docs/guide/auth.md).
  */
 #include "kv/state/auth/auth.h"
-#include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 

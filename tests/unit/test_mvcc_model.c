@@ -18,7 +18,7 @@
 #include "kv/state/auth/auth.h"
 #include "proto/pb_packer.h"
 #include "proto/rpc.pb-c.h"
-#include "lab/support/auth_make.h"
+#include "tests/support/auth_make.h"
 #include "tests/support/mvcc_model.h"
 #include "tests/support/test_state.h"
 #include "tests/support/test.h"

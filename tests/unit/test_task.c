@@ -11,8 +11,8 @@
 #include "kv/state/auth/auth.h"
 #include "kv/state/lease/lease.h"
 #include "kv/state/mvcc/history.h"
-#include "lab/support/auth_make.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 

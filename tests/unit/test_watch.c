@@ -10,9 +10,9 @@
 #include "kv/state/auth/auth.h"
 #include "kv/watch/interval_tree.h"
 #include "kv/watch/watch_feed.h"
-#include "lab/support/auth_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/auth_make.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 

@@ -1,7 +1,7 @@
 /*
  * lincheck_sample.c - histories of a correct store. See lincheck_sample.h.
  */
-#include "lab/check/lincheck_sample.h"
+#include "tests/support/lincheck_sample.h"
 
 #include <stdio.h>
 #include <stdlib.h>

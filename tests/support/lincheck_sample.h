@@ -1,8 +1,8 @@
 /*
  * lincheck_sample.h - histories of a correct store, of any size, to try the checker on.
  */
-#ifndef SYNOD_LAB_CHECK_LINCHECK_SAMPLE_H
-#define SYNOD_LAB_CHECK_LINCHECK_SAMPLE_H
+#ifndef SYNOD_TESTS_SUPPORT_LINCHECK_SAMPLE_H
+#define SYNOD_TESTS_SUPPORT_LINCHECK_SAMPLE_H
 
 #include "lab/check/history.h"
 

@@ -1,8 +1,8 @@
 /*
  * auth_make.h - requests of the Auth service, each in one expression, as in api_make.h.
  */
-#ifndef SYNOD_LAB_SUPPORT_AUTH_MAKE_H
-#define SYNOD_LAB_SUPPORT_AUTH_MAKE_H
+#ifndef SYNOD_TESTS_SUPPORT_AUTH_MAKE_H
+#define SYNOD_TESTS_SUPPORT_AUTH_MAKE_H
 
 #include "lab/support/api_make.h"
 #include "proto/pb.h"
