@@ -1,5 +1,5 @@
 /*
- * api_make.h - messages of the client API, each in one expression, and answers as text:
+ * api_make.h - messages of the client API, each in one expression:
  *
  *     API_PUT("a", "1", .prev_kv = true)
  *     API_RANGE("a", API_TO("z"), .limit = 2)
@@ -15,11 +15,9 @@
 #include <stdint.h>
 
 #include "base/arena.h"
-#include "base/buf.h"
 #include "base/bytes.h"
 #include "base/mem.h"
 
-struct Api__KeyValue;
 struct Api__RequestOp;
 struct ProtobufCBinaryData;
 
@@ -84,10 +82,5 @@ void *api_keep(const void *message, struct arena *a);
 /* The tag of a request (any of the above but an operation), and its bytes. */
 uint8_t api_tag(const void *message);
 struct bytes api_bytes(const void *message, struct arena *a);
-
-/* What a response says, one line an answer: "range count=1 more=0 [a=1 c=2 m=2 v=1 l=0] rev=2\n".
- * Lives as long as the arena. A record as it is in such a text. */
-const char *api_text(const void *response, struct arena *a);
-void api_print_record(const struct Api__KeyValue *kv, struct buf *out);
 
 #endif

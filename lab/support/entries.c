@@ -1,5 +1,5 @@
 /*
- * entries.c - values, entries and log writes for tests of log stores.
+ * entries.c - see entries.h.
  */
 
 #include "lab/support/entries.h"
@@ -57,18 +57,4 @@ uint64_t value_number(const struct value *value)
         }
     }
     return command.sequence == number && command.tag == 1 ? number : UINT64_MAX;
-}
-
-void write_entry(struct log_write *w, struct log_pos pos, uint64_t number, size_t size)
-{
-    struct value *value = value_numbered(number, size);
-    const struct entry entry = {.index = pos.index, .epoch = pos.epoch, .value = value};
-    log_write_add(w, &entry);
-    value_unref(value);
-}
-
-uint64_t seed_offset(void)
-{
-    const char *text = getenv("SYNOD_SEED");
-    return text == NULL ? 0 : strtoull(text, NULL, 10);
 }

@@ -1,5 +1,5 @@
 /*
- * entries.h - values, entries and log writes for tests of log stores.
+ * entries.h - numbered values for the entries of a log.
  *
  * A value made here has a number, which value_number finds again after a trip to the disk.
  */
@@ -17,11 +17,5 @@ struct value *value_numbered(uint64_t number, size_t size);
 
 /* The number of a value, checking all its bytes; UINT64_MAX when they are not as they were made. */
 uint64_t value_number(const struct value *value);
-
-/* Adds an entry with such a value to a write. */
-void write_entry(struct log_write *w, struct log_pos pos, uint64_t number, size_t size);
-
-/* What SYNOD_SEED adds to the seeds of a test (make soak); 0 when it is not set. */
-uint64_t seed_offset(void);
 
 #endif

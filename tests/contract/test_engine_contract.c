@@ -13,9 +13,9 @@
 #include <string.h>
 
 #include "base/rng.h"
-#include "lab/support/entries.h"
 #include "tests/support/death.h"
 #include "tests/support/one_cluster.h"
+#include "tests/support/seed.h"
 
 enum {
     SEEDS = 12, /* per engine and kind of weather; SYNOD_SEEDS sets another number */

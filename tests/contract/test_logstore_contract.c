@@ -18,8 +18,10 @@
 #include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
 #include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 #include "tests/support/test_logstore.h"
+#include "tests/support/write_entry.h"
 
 /* ---- life ---- */
 

@@ -17,7 +17,7 @@
 #include "kv/disk/store.h"
 #include "kv/disk/store_kind.h"
 #include "lab/sim/disk.h"
-#include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 #include "tests/support/test_store.h"
 

@@ -13,9 +13,9 @@
 #include "base/mem.h"
 #include "consensus/consensus.h"
 #include "kv/datadir/node_data.h"
-#include "lab/support/entries.h"
 #include "tests/crash/crash_points.h"
 #include "tests/support/test_store.h"
+#include "tests/support/write_entry.h"
 
 enum { VALUE_MAX = 4000 };
 

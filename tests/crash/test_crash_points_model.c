@@ -8,8 +8,8 @@
 
 #include "base/mem.h"
 #include "consensus/consensus.h"
-#include "lab/support/entries.h"
 #include "tests/crash/crash_model.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 
 enum { SEEDS = 4 }; /* disks for each crash */

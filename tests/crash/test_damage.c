@@ -27,12 +27,13 @@
 #include "kv/disk/store_kind.h"
 #include "net/tls/tls.h"
 #include "tests/crash/file_image.h"
-#include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/test.h"
 #include "tests/support/dumped.h"
 #include "tests/support/test_state.h"
 #include "tests/support/test_store.h"
+#include "tests/support/write_entry.h"
 
 enum {
     CASES_SHORT = 300,

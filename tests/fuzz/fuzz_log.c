@@ -18,6 +18,7 @@
 #include "lab/support/entries.h"
 #include "tests/support/tempdir.h"
 #include "tests/support/dumped.h"
+#include "tests/support/write_entry.h"
 
 static void seal(struct bytes key, uint8_t *row, size_t size)
 {

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "lab/compare/compare.h"
-#include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 
 enum { SCRIPTS = 16, TEXT_MAX = 1024 };

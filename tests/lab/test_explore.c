@@ -18,7 +18,7 @@
 #include "consensus/engine.h"
 #include "consensus/raft/raft.h"
 #include "lab/explore/explore_internal.h"
-#include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 
 enum {

@@ -11,8 +11,8 @@
 #include "base/rng.h"
 #include "lab/check/history.h"
 #include "lab/check/lincheck.h"
-#include "lab/support/entries.h"
 #include "tests/support/lincheck_sample.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 
 enum {

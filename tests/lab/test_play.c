@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "lab/play/hunt_internal.h"
 #include "lab/play/play_run.h"
-#include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 
 static const char *engine;

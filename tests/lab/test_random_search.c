@@ -4,7 +4,7 @@
 
 #include "consensus/engine.h"
 #include "lab/random/random_run.h"
-#include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 
 enum { RUNS = 2000 };

@@ -9,7 +9,7 @@
 
 #include "lab/run/downtime.h"
 #include "lab/sim/sim.h"
-#include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 
 enum {

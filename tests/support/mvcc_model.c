@@ -12,6 +12,7 @@
 #include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/api_text.h"
 
 const char *const kv_model_keys[KV_MODEL_KEYS] = {
     "a", "a/", "a/1", "a/10", "a/2", "aa", "ab",  "b",  "bb", "b\x7f",

@@ -16,6 +16,7 @@
 #include "kv/datadir/node_data.h"
 #include "proto/rpc.pb-c.h"
 #include "lab/support/api_make.h"
+#include "tests/support/api_text.h"
 
 struct test_replica node;
 

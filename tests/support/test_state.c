@@ -13,6 +13,7 @@
 #include "kv/state/footprint.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
+#include "tests/support/api_text.h"
 
 #define NODE_SESSION ((UINT64_C(7) << 32) | 3)
 

@@ -3,13 +3,13 @@
  */
 #include <stdlib.h>
 
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 
 #include "base/mem.h"
 #include "base/rng.h"
 #include "consensus/consensus_internal.h"
 #include "consensus/host/host_internal.h"
-#include "lab/support/entries.h"
 
 enum { NODES = 3, FLYING_MAX = 4096, COMMANDS_MAX = 8192 };
 

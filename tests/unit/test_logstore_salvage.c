@@ -2,6 +2,7 @@
  * test_logstore_salvage.c - what is left of a log with a flipped bit, on both kinds of store (D14).
  */
 #include "kv/disk/log/logstore_salvage.h"
+#include "tests/support/write_entry.h"
 
 #include <stdio.h>
 

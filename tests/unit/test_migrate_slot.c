@@ -4,6 +4,7 @@
 #include "base/rng.h"
 #include "kv/offline/migrate_slot.h"
 #include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 
 enum { VALUES = 8, NODES = 5, RUNS = 3000 };

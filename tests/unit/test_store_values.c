@@ -27,7 +27,7 @@
 #include "kv/disk/store_fetch.h"
 #include "kv/disk/store_internal.h"
 #include "kv/disk/values/value_file.h"
-#include "lab/support/entries.h"
+#include "tests/support/seed.h"
 #include "tests/support/test.h"
 #include "tests/support/test_store.h"
 
