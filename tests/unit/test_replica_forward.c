@@ -181,6 +181,24 @@ TEST(test_forward_after_a_reported_loss_only_the_lost_batches_are_sent_again)
     assert_null(forwarded());
 }
 
+TEST(test_forward_lost_batch_is_sent_again_at_once_although_a_newer_one_is_not_overdue)
+{
+    start_as_follower();
+    assert_ok(put_large(1));
+    assert_ok(put_large(2));
+    struct value *arrived = forwarded();
+    const struct value *lost = forwarded();
+    replica_link_lost(node.replica, LEADER);
+    node_turn();
+    struct value *probe = only_a_probe();
+    assert_ok(put_large(3));
+    assert_non_null(forwarded());
+    node_choose(arrived);
+    node_choose(probe);
+    assert_ptr_equal(forwarded(), lost);
+    assert_null(forwarded());
+}
+
 TEST(test_forward_after_a_reported_loss_a_renewal_waits_for_no_probe)
 {
     start_as_follower();
@@ -205,6 +223,33 @@ TEST(test_forward_follows_the_hint_in_the_refusal_of_a_probe)
                             .hint.index = leader));
         node_turn();
         assert_ptr_equal(forwarded(), leader == LEADER ? NULL : batch);
+    }
+}
+
+/* The receiver of this forward refuses it, and names a leader. Returns the next forward or NULL. */
+static const struct message *refuse(const struct message *forward, uint32_t leader)
+{
+    assert_non_null(forward);
+    assert_ok(node_hear(forward->to, REPLICA_FORWARD_REPLY, .reject = true, .ctx = forward->ctx,
+                        .hint.index = leader));
+    node_turn();
+    return node_sent(MSG_REPLICA_FORWARD);
+}
+
+TEST(test_forward_follows_one_hint_again_after_each_retry)
+{
+    start_as_follower();
+    assert_ok(put_large(1));
+    const struct message *forward = node_sent(MSG_REPLICA_FORWARD);
+    for (uint32_t retry = 0; retry < 2; retry++) {
+        assert_non_null(forward);
+        assert_int_equal(forward->to, LEADER);
+        const struct message *hinted = refuse(forward, 3);
+        assert_non_null(hinted);
+        assert_int_equal(hinted->to, 3);
+        assert_null(refuse(refuse(hinted, LEADER), 3)); /* The batch does not bounce forever. */
+        node_pass(100 * node.options.retry_us);
+        forward = node_sent(MSG_REPLICA_FORWARD);
     }
 }
 
