@@ -13,14 +13,16 @@ struct told {
     uint32_t request;
     uint32_t answer;
     uint8_t damage;
+    uint64_t behind; /* Node 2 has applied this many entries fewer than FAR. */
+    uint64_t trimmed;
 };
 
 /* Node 2 repeats its gossip for more than a peer timeout. Returns what it hears in the end. */
 static struct told exchange(struct told told)
 {
     for (uint32_t round = 0; round < 8; round++) {
-        assert_ok(node_hear(2, REPLICA_GOSSIP, .seen = told.damage, .applied = FAR,
-                            .hash_index = FAR,
+        assert_ok(node_hear(2, REPLICA_GOSSIP, .seen = told.damage, .applied = FAR - told.behind,
+                            .hash_index = FAR, .pos.index = told.trimmed,
                             .epoch = (uint64_t) told.answer << 32 | told.request << 1 | CAPABLE));
         node_forget_sent();
         node_pass(node.options.gossip_us);
@@ -28,8 +30,9 @@ static struct told exchange(struct told told)
     LIST_FOR_EACH(&node.sent, at) {
         const struct message *m = list_entry(at, struct message, node);
         if (m->type == MSG_REPLICA_GOSSIP && m->to == 2) {
-            return (struct told) {(uint32_t) m->epoch >> 1, (uint32_t) (m->epoch >> 32),
-                                  (uint8_t) m->seen};
+            return (struct told) {.request = (uint32_t) m->epoch >> 1,
+                                  .answer = (uint32_t) (m->epoch >> 32),
+                                  .damage = (uint8_t) m->seen};
         }
     }
     fail();
@@ -82,6 +85,16 @@ TEST(test_replica_verify_state_goes_only_after_a_clean_answer)
     assert_false(may_mend_after((struct told) {0}));
     assert_false(may_mend_after((struct told) {.answer = request, .damage = DAMAGE_STATE}));
     assert_true(may_mend_after((struct told) {.answer = request}));
+}
+
+/* A node asks for a verification only if some peer could give it a state. */
+TEST(test_replica_verify_peer_whose_state_is_older_than_either_log_is_no_source)
+{
+    start_damaged_with_a_trimmed_log();
+    const uint64_t at_our_trim = FAR - node.trim.index;
+    assert_int_equal(exchange((struct told) {.behind = at_our_trim + 1}).request, 0);
+    assert_int_equal(exchange((struct told) {.behind = 1, .trimmed = FAR}).request, 0);
+    assert_int_not_equal(exchange((struct told) {.trimmed = FAR}).request, 0);
 }
 
 TEST(test_replica_verify_answer_of_long_ago_does_not_count)
