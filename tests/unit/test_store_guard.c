@@ -22,6 +22,8 @@ enum accident { DELETED, EMPTIED, EMPTIED_AND_WRITTEN, ACCIDENTS };
 static uint8_t batches;
 static uint32_t free_mib = ROOMY_MIB;
 static struct test_store *_Atomic write_at_next_sync;
+static struct test_store *_Atomic lose_at_next_sync;
+static atomic_int found_at_sync;
 
 /* Writes a row of the series, and one outside it. */
 static void write_batch(struct test_store *t)
@@ -45,6 +47,29 @@ int fake_statvfs(const char *path, struct statvfs *fs)
     return 0;
 }
 
+static glob_t files_of(const struct test_store *t, const char *pattern)
+{
+    char path[2 * TEMPDIR_PATH_MAX];
+    glob_t files = {0};
+    (void) snprintf(path, sizeof path, "%s/%s", t->path, pattern);
+    (void) glob(path, GLOB_MARK, NULL, &files);
+    (void) snprintf(path, sizeof path, "%s/*/%s", t->path, pattern);
+    (void) glob(path, GLOB_MARK | GLOB_APPEND, NULL, &files);
+    return files;
+}
+
+/* Deletes the write-ahead files, and returns what a check of the files then finds. */
+static int lose_files_and_check(struct test_store *t)
+{
+    glob_t files = files_of(t, "*.log");
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        const int err = unlink(files.gl_pathv[i]);
+        ASSERT(err == 0);
+    }
+    globfree(&files);
+    return store_check_files(t->store, NULL);
+}
+
 /* A compaction syncs its table after it has begun a new write-ahead file. */
 int write_and_sync(int fd) __asm__("fdatasync");
 int write_and_sync(int fd)
@@ -52,6 +77,10 @@ int write_and_sync(int fd)
     struct test_store *t = atomic_exchange(&write_at_next_sync, NULL);
     if (t != NULL) {
         write_batch(t);
+    }
+    t = atomic_exchange(&lose_at_next_sync, NULL);
+    if (t != NULL) {
+        found_at_sync = lose_files_and_check(t);
     }
     return (int) syscall(SYS_fdatasync, fd);
 }
@@ -84,17 +113,6 @@ static struct test_store *filled_store(uint32_t kind)
     write_batch(t);
     assert_ok(store_check_files(t->store, NULL));
     return t;
-}
-
-static glob_t files_of(const struct test_store *t, const char *pattern)
-{
-    char path[2 * TEMPDIR_PATH_MAX];
-    glob_t files = {0};
-    (void) snprintf(path, sizeof path, "%s/%s", t->path, pattern);
-    (void) glob(path, GLOB_MARK, NULL, &files);
-    (void) snprintf(path, sizeof path, "%s/*/%s", t->path, pattern);
-    (void) glob(path, GLOB_MARK | GLOB_APPEND, NULL, &files);
-    return files;
 }
 
 static void delete_write_ahead_files(const struct test_store *t)
@@ -200,6 +218,21 @@ TEST(test_store_guard_empty_file_after_a_compaction_is_no_loss)
     write_batch(t);
     assert_true(store_reclaim(t->store, bytes_str("a"), bytes_str("z"), 0));
     assert_ok(store_guard(t->store, STORE_GUARD_GLANCE, NULL));
+    test_store_free(t);
+}
+
+/* The caller would take OK to mean that all files are there. */
+TEST(test_store_guard_lost_file_stays_in_doubt_during_a_compaction)
+{
+    struct test_store *t = test_store_new(&store_leveldb_ops);
+    batches = 0;
+    test_store_open(t, true);
+    write_batch(t);
+    lose_at_next_sync = t;
+    assert_true(store_reclaim(t->store, bytes_str("a"), bytes_str("z"), 0));
+    assert_int_equal(found_at_sync, ERR_AGAIN);
+    assert_int_not_equal(store_check_files(t->store, NULL), ERR_CORRUPT);
+    expect_all_rows(t);
     test_store_free(t);
 }
 

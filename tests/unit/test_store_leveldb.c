@@ -29,6 +29,7 @@
 #include "kv/disk/leveldb/leveldb_check.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_dir.h"
+#include "kv/disk/store_guard.h"
 #include "tests/support/test.h"
 #include "tests/support/test_store.h"
 
@@ -763,6 +764,35 @@ TEST(test_store_leveldb_damaged_table_is_corrupt)
     test_store_open(t, false);
     assert_int_equal(test_store_get(t, 5), ERR_CORRUPT);
     assert_non_null(strstr(store_last_error(t->store), "Corruption"));
+}
+
+static int scrub(struct test_store *t)
+{
+    uint64_t bytes = 0;
+    int err = ERR_AGAIN;
+    while (err == ERR_AGAIN) {
+        struct error error = {0};
+        err = store_scrub(t->store, &bytes, &error);
+    }
+    return err;
+}
+
+/* LevelDB itself ignores damage in a filter and in the index of the meta blocks. */
+TEST(test_store_leveldb_scrub_finds_a_flip_in_any_block_of_a_table_with_a_filter)
+{
+    enum { FOOTER_SIZE = 48 };
+    struct test_store *t = *state;
+    const struct store_options options = {.create = true, .filter_bits = 10};
+    assert_ok(store_open(t->ops, t->path, &options, &t->store, NULL));
+    assert_ok(test_store_put(t, 0, 1, true));
+    store_flush(t->store);
+    const size_t size = file_size(table_of(t));
+    for (size_t at = 0; at < size - FOOTER_SIZE; at++) {
+        file_flip(table_of(t), at, 0x40);
+        assert_int_equal(scrub(t), ERR_CORRUPT);
+        file_flip(table_of(t), at, 0x40);
+    }
+    assert_ok(scrub(t));
 }
 
 /* Without paranoid_checks a compaction copies a flipped bit into a new table, with a good checksum:
