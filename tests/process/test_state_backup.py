@@ -1,5 +1,6 @@
 """`synod snapshot save --data-dir`, and the refusals that lead to it (docs/guide/backup.md)."""
 
+import json
 import re
 import shutil
 from pathlib import Path
@@ -8,6 +9,7 @@ import pytest
 
 from commands import said
 from synod_cluster import LOCAL, OK, USAGE, Cluster, synod, wait_for
+from test_heads import start_in_format_4
 from test_refused_start import SETTINGS
 from test_repair import files, plan, repair
 
@@ -90,6 +92,22 @@ def test_a_state_alone_is_enough(one, name):
     assert save(c).returncode == OK
     assert synod("snapshot", "save", "-", "--data-dir", c[1].data_dir).stdout == Path(c.dir, "backup").read_bytes()
     restores(c)
+
+
+def test_a_backup_names_the_cluster_and_its_format_as_the_node_does():
+    with Cluster(nodes=1) as c:
+        start_in_format_4(c)
+        Path(c.dir, "backup").unlink()
+        c.put("k", "v")
+        assert synod("snapshot", "save", f"{c.dir}/online", "--endpoints", c[1].endpoint).returncode == OK
+        c.stop()
+        assert save(c).returncode == OK
+        online, offline = (
+            json.loads(synod("snapshot", "status", f"{c.dir}/{name}", "-w", "json").stdout)
+            for name in ("online", "backup")
+        )
+        assert int(online["cluster"], 16) != 0
+        assert (offline["cluster"], offline["format"]) == (online["cluster"], 4)
 
 
 def test_a_running_node_and_conflicting_flags_are_refused(one):
