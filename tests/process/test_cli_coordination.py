@@ -9,13 +9,15 @@ import signal
 import socket
 import subprocess
 import tempfile
+import threading
 import time
 import urllib.request
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
 from commands import etcdctl, intercept, said
+from lying_proxy import Proxy
 from slow_machine import scaled, unless_stalled, within
 from synod_cluster import (Cluster, Skip, free_ports, synod, wait_for, PATIENCE, SYNOD, OK, REFUSED,
                            USAGE, UNREACHABLE, TIMED_OUT, LOCAL)
@@ -422,15 +424,46 @@ int clock_gettime(clockid_t clock, struct timespec *t) {
 """
 
 
-@pytest.mark.long
-@pytest.mark.needs("cc")
-def test_holders_give_up_when_they_wake_after_their_deadline(tmp_path, monkeypatch):
+def use_sleepy_clock(tmp_path, monkeypatch):
+    """Gives that clock to the programs that start from now on, and returns the path of SLEPT."""
     slept, clock = tmp_path / "slept", tmp_path / "clock.so"
     subprocess.run(["cc", "-shared", "-fPIC", f'-DSLEPT="{slept}"', "-o", clock, "-xc", "-"],
                    input=SLEEPY_CLOCK.encode(), check=True)
+    monkeypatch.setenv("LD_PRELOAD", str(clock))
+    monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0", prepend=":")
+    return slept
+
+
+class StuckLock(Proxy):
+    """Never answers a Lock call. A day passes while the client looks who is ahead of it."""
+
+    def __init__(self, port, slept):
+        super().__init__(port)
+        self.slept, self.methods = slept, set()
+
+    def call(self, method, request):
+        self.methods.add(method)
+        if method.endswith("Lock/Lock"):
+            self.turn.release()  # This call must not hold up the others.
+            threading.Event().wait()
+        if method == "KV/Range":
+            self.slept.touch()
+        return self.forward(method, request)
+
+
+@pytest.mark.needs("cc")
+def test_the_wait_for_a_free_lock_ends_with_the_timeout(tmp_path, monkeypatch):
+    with cluster() as c, closing(StuckLock(c[1].client_port, use_sleepy_clock(tmp_path, monkeypatch))) as proxy:
+        result = c.cli("lock", "job", "--wait=0", "--timeout=1h", "--ttl=100h", endpoints=[proxy.endpoint])
+        said(result, TIMED_OUT, "gave up waiting for 'job': no response")
+        assert "Lease/LeaseRevoke" in proxy.methods and "Lease/LeaseKeepAlive" not in proxy.methods
+
+
+@pytest.mark.long
+@pytest.mark.needs("cc")
+def test_holders_give_up_when_they_wake_after_their_deadline(tmp_path, monkeypatch):
     with cluster() as c:
-        monkeypatch.setenv("LD_PRELOAD", str(clock))
-        monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0", prepend=":")
+        slept = use_sleepy_clock(tmp_path, monkeypatch)
         holder = Job(c, "lock", "job", "--ttl=1h", "--timeout=1h", "--", *STUBBORN)
         leader = Job(c, "elect", "boss", "me", "--ttl=1h", "--timeout=1h")
         grandchild = holder.lines(1)[0]

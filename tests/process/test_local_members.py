@@ -83,6 +83,15 @@ def test_a_fault_that_needs_a_member_outside_the_directory_is_refused(tmp_path, 
         assert b"warning" not in synod("cluster", "down", "--dir", c.dir).stderr
 
 
+def test_the_refusal_of_a_role_names_the_leader_outside_the_directory(tmp_path):
+    with LocalCluster(2) as c:
+        c.command("up", "--detach")
+        with joined(c, "n3", ["add"], "--data-dir", tmp_path / "n3"):
+            wait_for(lambda: synod("member", "lead", "n3", "--dir", c.dir).returncode == OK, "n3 to lead")
+            result = synod("cluster", "isolate", "leader", "--dir", c.dir)
+            assert result.returncode == REFUSED and b"n3 runs outside" in result.stderr.splitlines()[-1], result
+
+
 def test_a_shrunk_cluster_starts_with_its_old_or_its_new_size():
     with LocalCluster(2) as c:
         c.command("up", "--detach", "--nodes=2")

@@ -3,6 +3,7 @@
 import json
 from contextlib import closing, contextmanager
 
+from commands import said
 from lying_proxy import Proxy
 from synod_cluster import CALL_TIMEOUT, OK, REFUSED, TIMED_OUT, Cluster, free_ports, synod, wait_for
 from test_error_causes import start_as_etcd, text_of
@@ -90,6 +91,24 @@ def test_given_endpoints_come_before_a_load_balancer_that_all_advertise():
     port = free_ports(1)[0]
     with advertising(lambda _: f"127.0.0.1:{port}") as c, closing(Balancer(c[3], c[1], port)):
         assert hashed(c) == (OK, [1, 2, 3])
+
+
+class Memberless(Proxy):
+    """Leaves nothing but the header in the list of members."""
+
+    def call(self, method, request):
+        if method.startswith("/synod."):
+            return {}
+        response = self.forward(method, request)
+        return {1: response[1]} if method == "Cluster/MemberList" else response
+
+
+def test_an_empty_member_list_is_no_success():
+    with Cluster(nodes=1) as c:
+        c.start()
+        with closing(Memberless(c[1].client_port)) as proxy:
+            for command in "hash", "defrag --cluster":
+                said(c.cli(*command.split(), endpoints=[proxy.endpoint]), REFUSED, "knows no members")
 
 
 def test_a_tunnel_reaches_its_member_and_vouches_for_no_other():
