@@ -200,8 +200,11 @@ def test_the_page_of_a_removed_member_names_another():
     with LocalCluster(nodes=2) as c:
         c.command("up", "--detach")
         with live(c, 1, DESK) as page:
-            page.expected = DEAD_NODE + r"|look - .* 403|look. .* blocked by CORS"
             page.find("#findings", "nothing is wrong")
+            page.check_console()
+            # From the removal on, n2 refuses this page, and that may hit any call of a round.
+            refused = rf"fetch at 'http://{re.escape(c[2].endpoint)}/v3/[\w/]+' .* blocked by CORS"
+            page.expected = DEAD_NODE + r"|look - .* 403|" + refused
             done(synod("member", "remove", 1, "--force", "--endpoints", c[2].endpoint))
             page.find("#findings", f"open http://{c[2].endpoint}/")
 
