@@ -75,12 +75,11 @@ enum disk_found {
 struct disk_finding {
     enum disk_damage store;
     enum disk_found what;
-    uint64_t
-        scrub_us;  /* The round of the scrub that has found it began then. 0: it was no scrub. */
-    bool for_good; /* With FOUND_BROKEN for the log: its files cannot come back. */
+    uint64_t scrub_us; /* If a scrub has found it, its round began then. Otherwise it is 0. */
+    bool for_good;     /* With FOUND_BROKEN for the log: its files cannot come back. */
 };
 
-/* Returns false if the finding changes nothing, because a weightier one stands. */
+/* Returns false if an earlier finding outweighs this one, and so remains the cause to report. */
 bool replica_disk_found(struct replica *r, struct disk_finding finding);
 
 enum disk_order {

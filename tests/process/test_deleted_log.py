@@ -46,6 +46,20 @@ def test_nodes_without_a_log_are_no_part_of_a_quorum(engine):
         assert c.cli("get", "--prefix", "", "--consistency", "s", node=2).stdout.split() == [b"k", b"v"]
 
 
+def test_small_files_that_go_with_the_log_are_written_again_at_once():
+    """The node needs them to heal, also after a restart."""
+    with Cluster(nodes=1, sections=settings(STORES[0])) as c:
+        c.start()
+        c.put("k", "v")
+        wait_for(lambda: c[1].files("members"), "the member file")
+        small = {path: path.read_bytes() for path in c[1].files("key") + c[1].files("members")}
+        for path in small:
+            path.unlink()
+        delete(Path(c[1].data_dir, "log"))
+        wait_for(lambda: all(path.exists() for path in small), "the files to be written")
+        assert {path: path.read_bytes() for path in small} == small
+
+
 def test_a_refused_backup_does_not_blame_the_disk_and_the_keys_stay_readable():
     sections = settings(STORES[0])
     sections["timing"]["disk_stuck_ms"] = 200

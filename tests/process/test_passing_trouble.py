@@ -326,6 +326,8 @@ def test_a_running_node_heals_if_its_error_lasts(heal):
             c.launch(1)
         wait_for(lambda: c[1].files("damaged-*") and c.serves(), "the node to heal", 3 * PATIENCE, 0.5)
         assert held(c[1]).items() >= c.keys.items()
+        [marker] = c[1].files("damaged-*/expendable")
+        wait_for(marker.read_bytes, "the node to name itself as the owner of the old state")
 
 
 @pytest.mark.long
@@ -438,6 +440,21 @@ def test_small_files_that_are_lost_during_a_doubt_do_not_keep_a_node_from_healin
         c[1].says("cannot read a file")
         strike(c[1], "rm key members")
         wait_for(lambda: c[1].files("damaged-*") and c.serves(), "the node to heal", 3 * PATIENCE, 0.5)
+        assert "requesting a new id" not in c[1].log()
+
+
+@pytest.mark.long
+def test_healing_from_wrong_bytes_writes_no_small_file():
+    """Another directory may have taken the place of the node's own."""
+    with Troubled(3) as c:
+        c.prepare()
+        c.launch()
+        c.wait_ready()
+        assert c.get("a-7", node=1)
+        strike(c[1], "flip <a-7> state/*.val")
+        strike(c[1], "n=$PWD; mv $n $n.away; mkdir $n")
+        c.cli("get", "a-7", "--timeout=1s", node=1)
+        c[1].says("has no data, but its cluster does")
         assert "requesting a new id" not in c[1].log()
 
 

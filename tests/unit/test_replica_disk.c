@@ -89,8 +89,17 @@ TEST(test_replica_disk_each_damaged_lower_id_gets_one_minute)
         const uint8_t damage[] = {lower > 0 ? DAMAGE_STATE : 0, lower > 1 ? DAMAGE_STATE : 0, 0,
                                   DAMAGE_STATE};
         start_as_the_third();
-        assert_in_range(seconds_until_it_goes(damage), 60 * lower + 1, 60 * lower + 10);
+        assert_in_range(seconds_until_it_goes(damage), 60 * lower, 60 * lower + 10);
     }
+}
+
+/* Otherwise all damaged nodes would restart together when a sound peer returns. */
+TEST(test_replica_disk_minute_runs_only_while_the_others_could_replace_this_node)
+{
+    enum { STATE = DAMAGE_STATE };
+    start_as_the_third();
+    assert_int_equal(seconds_until_it_goes((uint8_t[]) {STATE, STATE, STATE, STATE}), NEVER);
+    assert_in_range(seconds_until_it_goes((uint8_t[]) {STATE, 0, 0, 0}), 60, 70);
 }
 
 TEST(test_replica_disk_waiting_does_not_replace_a_quorum_of_sound_logs)

@@ -13,6 +13,7 @@ enum {
 
 /* These are the kinds of trouble in their order. With X, the finding is ignored. */
 enum { N, U, A, R, B, X };
+STATIC_ASSERT((int) B == TROUBLE_BROKEN, "each kind of trouble has a letter");
 
 /* A finding can only make the trouble worse, and only the check that could have repeated it
  * withdraws it. */
@@ -45,6 +46,7 @@ static void update_flaws(struct damage_judge *j)
     if (flaws != j->flaws) {
         j->flaws = flaws;
         j->flaws_us = j->ctx->now_us;
+        j->waited_us = 0;
         set_replaceable(j, false);
     }
 }
@@ -82,6 +84,7 @@ bool damage_judge_found(struct damage_judge *j, struct disk_finding f)
     struct trouble *t = f.store == DAMAGE_LOG ? &j->status.log : &j->status.state;
     const uint8_t kind = next_kind[t->kind][f.what];
     if (f.store == DAMAGE_STATE && f.scrub_us != 0) {
+        /* Even a pass that a job outweighs shows whether the files can be read by name. */
         j->clean_us = f.what == FOUND_CLEAN_PASS && f.scrub_us > t->doubt.since_us ? now_us : 0;
     }
     if (f.for_good) {
@@ -92,7 +95,9 @@ bool damage_judge_found(struct damage_judge *j, struct disk_finding f)
     }
     if (kind != t->kind) {
         *t = (struct trouble) {.kind = kind, .wait_until_us = now_us + wait_after(f)};
-        j->verifier->asked += is_suspicion(f) ? 1 : 0; /* This node wants a scrub for itself. */
+        if (is_suspicion(f)) {
+            j->verifier->asked++; /* This node wants a scrub for itself. */
+        }
     }
     if (kind == TROUBLE_UNREADABLE) {
         heal_doubt_read_failed(&t->doubt, now_us);
@@ -109,14 +114,15 @@ bool damage_judge_found(struct damage_judge *j, struct disk_finding f)
 static bool is_next(const struct damage_judge *j)
 {
     const struct members *ms = j->members;
-    uint64_t wait_us = context_peer_timeout_us(j->ctx);
+    uint64_t wait_us = 0;
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct peer *peer = &ms->peers[i];
         if (peer->id < j->ctx->self && peer->disk_flaws != 0 && members_ready(ms, peer)) {
             wait_us += TURN_US;
         }
     }
-    return j->ctx->now_us >= j->flaws_us + wait_us;
+    const bool heard = j->ctx->now_us >= j->flaws_us + context_peer_timeout_us(j->ctx);
+    return heard && j->waited_us >= wait_us;
 }
 
 /*
@@ -127,16 +133,19 @@ static bool is_next(const struct damage_judge *j)
 static bool is_replaceable(struct damage_judge *j)
 {
     const struct context *ctx = j->ctx;
-    if (j->flaws == 0 || !is_next(j)) {
+    const bool from_own_log = j->flaws == DAMAGE_STATE && log_trimmed(ctx->log).index == 0 &&
+                              j->trimmer->in_flight == 0;
+    if (j->flaws == 0 || (!from_own_log && !others_can_replace(j->others, j->flaws, false))) {
         return false;
     }
-    const struct peer *self = members_peer(j->members, ctx->self);
-    if (j->flaws == DAMAGE_STATE && log_trimmed(ctx->log).index == 0 &&
-        j->trimmer->in_flight == 0) {
-        return self != NULL && verifier_ask_self(j->verifier, self); /* The log is the source. */
-    }
-    if (!others_can_replace(j->others, j->flaws, false)) {
+    /* Only this time counts, or all damaged nodes would go at once when a sound peer returns. */
+    j->waited_us += ctx->round_us;
+    if (!is_next(j)) {
         return false;
+    }
+    if (from_own_log) {
+        const struct peer *self = members_peer(j->members, ctx->self);
+        return self != NULL && verifier_ask_self(j->verifier, self);
     }
     verifier_ask(j->verifier);
     return j->status.blocked || others_can_replace(j->others, j->flaws, true);

@@ -20,6 +20,7 @@ struct damage_judge {
     bool just_healed;
     uint8_t flaws;         /* What this node would give up, as gossip tells it: enum disk_damage. */
     uint64_t flaws_us;     /* When that last changed. */
+    uint64_t waited_us;    /* For this long since then, a replacement has been in sight. */
     bool replaceable;      /* It is this node's turn, and the cluster can do without all that. */
     bool flush_failed;     /* This blocks the node until its run ends. */
     uint64_t job_errno_us; /* When a job on the state last failed with an errno. */

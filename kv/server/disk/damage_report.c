@@ -45,12 +45,12 @@ void damage_report_found(struct damage_report *d, struct disk_finding finding, c
     const bool was_unreadable = errno_is_medium(known->number);
     const bool is_new = known->text[0] == '\0' || (was_unreadable && number == 0);
     if (log && finding.what == FOUND_BROKEN) {
-        DIAG_ERROR("%s or moved, so this node neither votes nor acknowledges writes until the same "
-                   "files are back; unless the other nodes are sound, do not restart it, and try "
-                   "to take a backup: synod snapshot save FILE --endpoints THIS_NODE; if that "
-                   "fails, save the output of: synod get --prefix '' --consistency s -w json "
-                   "--endpoints THIS_NODE",
-                   cause);
+        DIAG_ERROR("%s/log was deleted or moved, so this node neither votes nor acknowledges "
+                   "writes until the same files are back; unless the other nodes are sound, do not "
+                   "restart it, and try to take a backup: synod snapshot save FILE --endpoints "
+                   "THIS_NODE; if that fails, save the output of: synod get --prefix '' "
+                   "--consistency s -w json --endpoints THIS_NODE",
+                   d->context->dir->path);
     } else if (errno_is_medium(number) && is_new) {
         DIAG_ERROR("%s cannot read a file: %s; this node tries again, and heals only if the error "
                    "lasts while the others are sound; " REMEDY_DISK,
