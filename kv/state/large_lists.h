@@ -45,7 +45,7 @@ void large_lists_begin_page(struct state *s, struct span *span);
 void large_lists_end_page(struct state *s, struct span *span, struct bytes last_key);
 
 /* Whether a row of this span may evict others. `selecting` says that the span reads rows to filter
- * or sort its whole range. */
+ * or sort its range. */
 bool large_lists_may_evict(const struct state *s, const struct span *span, bool selecting);
 
 #endif
