@@ -710,6 +710,244 @@ TEST(test_archive_sweep_spares_the_files_of_others)
     assert_int_equal(node_dir_count(a.dir, "tmp."), 1);
 }
 
+/* ---- Files before the base ---- */
+
+/* Returns the number in this line of /proc/self/io, which counts what the process has read. */
+static uint64_t io_count(const char *name)
+{
+    char text[512] = "";
+    const int fd = open("/proc/self/io", O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        skip();
+        return 0;
+    }
+    assert_true(read(fd, text, sizeof text - 1) > 0);
+    assert_ok(close(fd));
+    return strtoull(strstr(text, name) + strlen(name), NULL, 10);
+}
+
+/* Makes an archive with this many segments, and then two bases that each have one after them. */
+static void make_old_segments(uint32_t count, uint64_t id)
+{
+    (void) end(NULL);
+    (void) begin(NULL);
+    for (uint32_t i = 0; i < count; i++) {
+        archive_maker_entry(&a);
+        archive_maker_block(&a, 0, 0);
+        assert_ok(archive_writer_finish(&a.writer, &error));
+    }
+    for (int i = 0; i < 2; i++) {
+        (void) add_segment();
+        add_base();
+    }
+    (void) add_segment();
+    if (id != a.writer.archive.id) {
+        move_files(a.writer.archive, (struct archive) {a.dir, id});
+    }
+}
+
+/* Returns how often a restore reads from a file. */
+static uint64_t reads_for(int64_t target)
+{
+    const uint64_t before = io_count("syscr:");
+    const int64_t at = target != 0 ? target : revision;
+    assert_moment((struct archive_target) {.revision = target}, at, &moments[at]);
+    return io_count("syscr:") - before;
+}
+
+TEST(test_archive_restore_reads_no_more_if_more_segments_precede_its_base)
+{
+    uint64_t reads[2][3];
+    for (uint32_t i = 0; i < 2; i++) {
+        make_old_segments(i == 0 ? 3 : 300, 1);
+        reads[i][0] = reads_for(0);
+        reads[i][1] = reads_for(2);
+        file_flip(base_path(a.writer.archive, a.writer.base).text, 520, 1);
+        reads[i][2] = reads_for(0); /* It falls back to the base before. */
+    }
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_in_range(reads[1][i], 1, reads[0][i] + 10);
+    }
+}
+
+TEST(test_archive_without_id_restores_from_the_heads_of_older_segments)
+{
+    make_old_segments(3, 0);
+    const uint64_t reads = reads_for(0);
+    make_old_segments(103, 0);
+    assert_in_range(reads_for(0), reads + 90, reads + 110);
+    for (int64_t at = 1; at <= revision; at++) {
+        assert_revision(at);
+    }
+}
+
+TEST(test_archive_fallback_verifies_no_base_before_the_one_that_it_takes)
+{
+    enum { VALUE_SIZE = 1 << 20 };
+    static const uint8_t value[VALUE_SIZE];
+    uint64_t bytes[2];
+    add(TAG_PUT, API_PUT("0", bytes_of(value, sizeof value))); /* The model ignores this key. */
+    revision++;
+    for (size_t i = 0; i < ARRAY_SIZE(bytes); i++) {
+        for (int bases = 0; bases < 3; bases++) {
+            (void) add_segment();
+            add_base();
+        }
+        file_flip(base_path(a.writer.archive, a.writer.base).text, 520, 1);
+        const uint64_t before = io_count("rchar:");
+        assert_revision(revision);
+        bytes[i] = io_count("rchar:") - before;
+    }
+    assert_in_range(bytes[1], VALUE_SIZE, bytes[0] + VALUE_SIZE);
+}
+
+/* Gives the segment that begins at `first` the head of another history, and no entries. */
+static void replace_segment(struct archive archive, uint64_t first, struct archive_history other)
+{
+    uint8_t head[SEGMENT_HEAD_SIZE];
+    (void) segment_head_encode(&(struct segment_head) {.history = other, .first = first}, head);
+    const struct node_path path = segment_path(archive, first, true);
+    assert_ok(
+        node_dir_write(a.dir, strrchr(path.text, '/') + 1, bytes_of(head, sizeof head), NULL));
+}
+
+static void assert_two_histories(void)
+{
+    struct past *past = NULL;
+    error_clear(&error);
+    assert_int_equal(archive_maker_past(&a, (struct archive_target) {0}, &past, &error),
+                     ERR_MISMATCH);
+    assert_non_null(strstr(error.cause, "mixes two histories"));
+}
+
+/* A base does not name the last repair, so only the segments before it tell its history. */
+TEST(test_archive_other_history_before_the_base_is_refused)
+{
+    const struct archive_history others[] = {{.cluster = 8}, {.cluster = 7, .repair = 1}};
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++) {
+        for (uint64_t first = 1; first <= 6; first++) {
+            make_old_segments(3, 0);
+            replace_segment((struct archive) {a.dir, 0}, first, others[i]);
+            assert_two_histories();
+            make_old_segments(3, 1);
+            for (uint64_t later = u64_max(first, 2); later <= 6; later++) {
+                replace_segment(a.writer.archive, later, others[i]);
+            }
+            assert_two_histories();
+        }
+    }
+}
+
+TEST(test_archive_old_base_of_another_cluster_is_refused_unless_it_is_damaged)
+{
+    struct archive_maker other;
+    const struct node_path path = base_path(a.writer.archive, a.writer.base);
+    (void) add_segment();
+    add_base();
+    archive_maker_init(&other, &(struct archive_history) {.cluster = 8});
+    assert_ok(rename(base_path(other.writer.archive, other.writer.base).text, path.text));
+    archive_maker_release(&other);
+    assert_two_histories();
+    file_flip(path.text, file_size(path.text) - 1, 1);
+    assert_revision(2);
+}
+
+TEST(test_archive_time_heeds_a_clock_that_stepped_back_before_the_base)
+{
+    a.now_us = 100000;
+    for (int i = 0; i < 8; i++) {
+        a.now_us = i == 4 ? 50000 : a.now_us;
+        (void) add_segment();
+    }
+    add_base();
+    a.now_us = 200000;
+    (void) add_segment();
+    struct past *past = open_past((struct archive_target) {.time_us = 102500});
+    assert_int_equal(past_moment(past).revision, 3);
+    assert_true(past_moment(past).ambiguous);
+    past_free(past);
+}
+
+/* `archive list` and `archive check` survey in this way. */
+TEST(test_archive_whole_survey_still_sees_the_files_before_the_base)
+{
+    make_old_segments(3, 1);
+    const struct node_path path = segment_path(a.writer.archive, 2, true);
+    file_flip(path.text, SEGMENT_HEAD_SIZE, 1);
+    for (int verify = 0; verify < 2; verify++) {
+        struct survey s;
+        assert_ok(survey_run(&s, a.dir, (struct archive_target) {0}, verify, &error));
+        assert_int_equal(s.ranges_count, 2);
+        assert_int_equal(s.problems_count, 1);
+        assert_non_null(strstr(s.problems[0], path.text));
+        survey_release(&s);
+    }
+}
+
+static void damage_random_file(void)
+{
+    char path[TEMPDIR_PATH_MAX];
+    const uint32_t which = (uint32_t) rng_below(&rng, node_dir_count(a.dir, "0"));
+    assert_true(tempdir_find(a.dir, "0", NULL, which, path));
+    if (rng_chance(&rng, 1, 3)) {
+        assert_ok(unlink(path));
+    } else {
+        file_flip(path, rng_below(&rng, file_size(path)), 1);
+    }
+}
+
+static void assert_same_plans(int64_t target, bool verify)
+{
+    struct archive_plan plans[2] = {0};
+    struct error errors[2] = {0};
+    int codes[2];
+    int64_t newest[2];
+    for (int skips = 0; skips < 2; skips++) {
+        struct survey s;
+        const struct archive_target t = {.revision = target, .skips_older = skips};
+        assert_ok(survey_run(&s, a.dir, t, verify, &error));
+        codes[skips] = survey_plan(&s, &plans[skips], &errors[skips]);
+        newest[skips] = s.newest;
+        survey_release(&s);
+    }
+    assert_int_equal(newest[1], newest[0]);
+    if (codes[0] == OK && codes[1] != OK) {
+        /* The replay of that plan would refuse too, because each entry makes one revision. */
+        assert_true(target > (int64_t) plans[0].last + 1);
+        return;
+    }
+    assert_int_equal(codes[1], codes[0]);
+    assert_memory_equal(&plans[1], &plans[0], sizeof *plans);
+    assert_string_equal(errors[1].advice, errors[0].advice);
+}
+
+TEST(test_archive_skipping_changes_no_outcome_whatever_is_damaged)
+{
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        rng_init(&rng, seed);
+        while (blocks_count < 12) {
+            if (rng_chance(&rng, 3, 4)) {
+                put(0, 0);
+                end_block();
+            }
+            if (rng_chance(&rng, 1, 4)) {
+                add_base();
+            } else if (rng_chance(&rng, 2, 3)) {
+                assert_ok(archive_writer_finish(&a.writer, &error));
+            }
+        }
+        for (int damages = 0; damages < 4; damages++) {
+            for (int64_t target = 0; target <= revision + 1; target++) {
+                assert_same_plans(target, false);
+                assert_same_plans(target, true);
+            }
+            damage_random_file();
+        }
+        (void) end(NULL);
+        (void) begin(NULL);
+    }
+}
+
 /* ---- Retention ---- */
 
 #define DAY_MS UINT64_C(86400000)

@@ -216,6 +216,7 @@ static int survey_for_target(struct survey *s, const struct past_options *o, boo
                              struct error *error)
 {
     struct archive_target target = o->target;
+    target.skips_older = target.time_us == 0; /* The clock may have stepped back anywhere. */
     int err = survey_run(s, o->path, target, verify, error);
     for (uint32_t i = 1;
          err == OK && !o->target.has_id && i < s->files.archives_count && survey_starts_later(s);
@@ -247,7 +248,7 @@ static int try_archive(struct past *p, bool verify, bool *ret_suspect, struct er
     return err;
 }
 
-/* The first try reads only what it needs. If it meets damage, the second one verifies all files
+/* The first try reads only what it needs. If it meets damage, the second one verifies the files
  * first. So it finds another base, or knows the nearest point for certain. */
 static int open_archive(struct past *p, struct error *error)
 {

@@ -20,6 +20,7 @@ struct walk {
     bool verify;
     bool verify_bases;
     bool may_restart;
+    uint64_t start;     /* the index of the target's base, if older files are skipped; or 0 */
     uint32_t next_base; /* the first one that the walk has not reached */
     int64_t base;       /* the newest one from which the walk can be restored, or -1 */
     uint64_t next;      /* the entry that must follow, or 0 at the start and after damage */
@@ -77,16 +78,20 @@ static int two_histories(const struct walk *w, const char *path, struct error *e
                        ADVICE("copy each archive to a directory of its own"));
 }
 
+/* To skip older files, it goes backward. Before the target's base, it only checks the cluster. */
 static int check_bases(struct walk *w, struct error *error)
 {
     struct survey *s = w->s;
+    const int64_t wanted = s->target.revision != 0 ? s->target.revision : INT64_MAX;
+    bool older = false;
     int err = OK;
     s->bases = xcalloc(s->files.bases_count + 1, sizeof *s->bases);
-    for (uint32_t i = 0; i < s->files.bases_count && err == OK; i++) {
+    for (uint32_t n = 0; n < s->files.bases_count && err == OK; n++) {
+        const uint32_t i = s->target.skips_older ? s->files.bases_count - 1 - n : n;
         const struct node_path path = base_path(w->archive, s->files.bases[i]);
         struct snapshot_file file;
         s->bases[i].name = s->files.bases[i];
-        const bool verify = w->verify_bases && !was_sound(w->before, s->bases[i].name);
+        const bool verify = w->verify_bases && !older && !was_sound(w->before, s->bases[i].name);
         err = base_open(path.text, verify, &file, &w->problem);
         if (err != OK) {
             /* Only the whole base has a checksum, so even a newer format may be a flipped bit. */
@@ -101,8 +106,13 @@ static int check_bases(struct walk *w, struct error *error)
             err = two_histories(w, path.text, error);
         } else {
             s->history.cluster = file.cluster;
-            s->bases[i].revision = (int64_t) file.revision;
+            s->bases[i].revision = older ? 0 : (int64_t) file.revision;
             s->size += file.size;
+        }
+        if (s->target.skips_older && s->bases[i].revision != 0 && s->bases[i].revision <= wanted) {
+            older = true;
+            w->next_base = i;
+            w->start = file.index;
         }
         base_close(&file);
     }
@@ -252,12 +262,17 @@ static int walk_segments(struct walk *w, struct error *error)
 {
     struct survey *s = w->s;
     bool history_whole = false;
-    if (s->files.bases_count > 0 &&
-        (s->files.segments_count == 0 || s->files.segments[0] > s->bases[0].name.index)) {
-        w->next = s->bases[0].name.index + 1;
+    if (s->files.bases_count > 0 && (s->files.segments_count == 0 ||
+                                     s->files.segments[0] > s->bases[w->next_base].name.index)) {
+        w->next = s->bases[w->next_base].name.index + 1;
     }
     for (uint32_t i = 0; i < s->files.segments_count; i++) {
         const uint64_t first = s->files.segments[i];
+        const bool older = i + 1 < s->files.segments_count && s->files.segments[i + 1] <= w->start;
+        /* The oldest head names the history. Without an id, any file may belong to another one. */
+        if (older && i > 0 && w->archive.id != 0) {
+            continue;
+        }
         struct segment_reader r;
         int err = segment_reader_open(w->archive, first, &r, &w->problem);
         if (err != OK && was_pruned(w, segment_path(w->archive, first, false)) &&
@@ -273,6 +288,10 @@ static int walk_segments(struct walk *w, struct error *error)
             s->history = r.head.history;
             history_whole = true;
             s->size += r.size;
+            if (older) {
+                segment_reader_close(&r);
+                continue;
+            }
             begin_segment(w, &r.head);
             err = walk_past_damage(w, &r);
             w->next = r.last + 1;
@@ -349,10 +368,12 @@ int survey_run(struct survey *s, const char *dir, struct archive_target target, 
                               .times.target_us = target.time_us};
         err = walk_archive(&w, error);
         survey_release(&before);
-        if (err == ERR_MISMATCH && !verify_bases) { /* The head of a base may be damaged. */
+        if (err == ERR_MISMATCH && (!verify_bases || target.skips_older)) {
+            /* The head of any base may be damaged. */
             survey_release(s);
             error_clear(error);
             verify_bases = true;
+            target.skips_older = false;
             err = ERR_AGAIN;
         }
     }

@@ -20,6 +20,7 @@ struct archive_target {
     uint64_t time_us; /* all that the archiver had received by then */
     bool has_id;      /* otherwise a survey reads the newest archive in the directory */
     uint64_t id;
+    bool skips_older; /* A survey may leave out what precedes the base that this moment needs. */
 };
 
 enum range_end {
@@ -39,7 +40,7 @@ struct archive_range {
 /* A base as the survey has found it. */
 struct survey_base {
     struct base_name name;
-    int64_t revision; /* 0: it is damaged */
+    int64_t revision; /* 0: it is damaged, or left out */
     uint32_t range;
 };
 
@@ -64,10 +65,10 @@ struct survey {
     struct time_map times;
 };
 
-/* Reads the heads of all files and blocks; with `verify`, every byte. Damage is a problem, not an
- * error, and an archiver may prune meanwhile. Errors: ERR_NOT_FOUND (it is no archive),
- * ERR_MISMATCH (it has two histories), ERR_VERSION, ERR_IO. Release the survey after an error, too.
- */
+/* Reads the heads of all files and blocks that the target does not skip; with `verify`, every byte.
+ * Damage is a problem, not an error, and an archiver may prune meanwhile. Errors: ERR_NOT_FOUND (it
+ * is no archive), ERR_MISMATCH (it has two histories), ERR_VERSION, ERR_IO. Release the survey
+ * after an error, too. */
 MUST_USE int survey_run(struct survey *s, const char *dir, struct archive_target target,
                         bool verify, struct error *error);
 void survey_release(struct survey *s);
