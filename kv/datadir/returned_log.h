@@ -1,6 +1,6 @@
 /*
  * returned_log.h - decides whether a node whose log was missing may close its files and open them
- * again (docs/guide/disks.md).
+ * again (docs/internals/disk-trouble.md).
  *
  * Until it closes them, the node may hold the last good copy of its data. A start cannot recognize
  * an old copy of a whole directory, so the running node has to, and any doubt counts as a no.

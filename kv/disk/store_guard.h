@@ -1,6 +1,6 @@
 /*
  * store_guard.h - notices files that were deleted or emptied under an open store, and saves the
- * rows that are still in its write buffer (docs/guide/disks.md).
+ * rows that are still in its write buffer (docs/internals/disk-trouble.md).
  *
  * A store writes for this only while its writers wait, no write has failed (D6), the disk has room,
  * and its path still leads to its open files. No row changes. Any one thread may call these.

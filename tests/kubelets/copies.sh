@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# The procedures of "Copies of a cluster" in docs/guide/kubernetes.md. `step` runs each with set -e.
+# The procedures of "Copies of a cluster" in docs/guide/kubernetes.md, and those for chart 1.6.0 in
+# docs/reference/upgrade-notes.md. `step` runs each with set -e.
 # shellcheck source=tests/kubelets/steps.sh
 . "$(dirname "${BASH_SOURCE[0]}")/steps.sh"
 KINDS=configmaps,services,serviceaccounts,roles,rolebindings,statefulsets,jobs

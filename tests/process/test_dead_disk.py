@@ -1,4 +1,4 @@
-"""Disks that hang (D10), and syncs that fail (D6): docs/guide/disks.md."""
+"""Disks that hang (D10), and syncs that fail (D6): docs/internals/disk-trouble.md."""
 
 import os
 import re

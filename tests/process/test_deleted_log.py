@@ -1,4 +1,4 @@
-"""A node whose log is deleted or moved away while it runs (docs/guide/disks.md)."""
+"""A node whose log is deleted or moved away while it runs (docs/internals/disk-trouble.md)."""
 
 import os
 import re

@@ -1,5 +1,6 @@
 # run-tests: long, but also in asan-test
-"""`synod inspect`, `dump` and `check` on the files of real nodes (docs/guide/repair.md, docs/internals/leveldb.md).
+"""`synod inspect`, `dump` and `check` on the files of real nodes (docs/reference/inspecting.md and
+docs/internals/leveldb.md).
 
 test_damage.py, here and in tests/crash, compares the verdict of a check with what a start does.
 """
@@ -369,7 +370,7 @@ db1$ synod dump leveldb --data-dir ./synod/state/series | jq -c 'select(.type ==
 
 
 def test_the_commands_of_the_page():
-    *while_stopped, start = blocks("docs/guide/repair.md")
+    *while_stopped, start = blocks("docs/reference/inspecting.md")
     with console() as run:
         for block in CLUSTER, SYSTEMD, "you$ synod hash\n", *while_stopped, AFTER_THE_PAGE, start:
             run(block)

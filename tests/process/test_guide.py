@@ -24,7 +24,6 @@ def run(tmp_path):
 def test_the_pages_that_use_a_local_cluster(run):
     for page in (
         "docs/guide/command-line.md",
-        "docs/guide/disks.md",
         "docs/guide/guarantees.md",
         "docs/guide/limits.md",
         "docs/guide/monitoring.md",
@@ -41,6 +40,19 @@ def test_the_protocol_is_watched(run):
 
 def test_a_local_node_is_replaced(run):
     run(LOSE + REPLACE + "you$ synod put a 1 --endpoints n3\nOK\nyou$ synod cluster isolate n3\n")
+
+
+def test_a_lost_root_password_is_replaced(run):
+    cert, unset, passwd = blocks("docs/guide/auth.md", "sh")[0].splitlines()
+    run(f"""\
+you$ synod user add root:lost && synod auth enable && export SYNOD_USER=root:wrong
+you$ synod cluster down && synod cluster up --tls --detach && cp -r synod-data/certs . && rm certs/user-root.*
+you$ {cert} && {unset}
+you$ echo found | {passwd} --timeout 1m
+you$ synod user list --dir synod-data --user root:lost   # fails: authentication failed
+you$ synod user list --dir synod-data --user root:found
+root
+""")
 
 
 @pytest.mark.needs("etcdctl")

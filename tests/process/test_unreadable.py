@@ -1,4 +1,4 @@
-"""A block whose read fails with EIO is damage, but a passing fault is not (docs/guide/disks.md)."""
+"""A block whose read fails with EIO is damage, but a passing fault is not (docs/internals/disk-trouble.md)."""
 
 import errno
 import os

@@ -245,7 +245,11 @@ const struct cli_command cli_cluster_stop = {
     CLI_WORDS("NODE...", 1, WORDS_ANY, WORD_NODES),
     .summary = "stop nodes of a local cluster",
     .description =
-        "A leader first transfers leadership, unless you give --kill.\n\n" CLUSTER_NODE_HELP,
+        "A leader first transfers leadership, unless you give --kill.\n"
+        "\n"
+        "After 'stop all --kill', a 'cluster up' in the foreground waits for you to start the\n"
+        "nodes again. After a plain 'stop all', it waits only at a terminal, and exits otherwise.\n"
+        "\n" CLUSTER_NODE_HELP,
     .examples = "  synod cluster stop n2 n3\n  synod cluster stop leader --kill --dir /tmp/five\n",
     CLI_FLAGS(stop_flags),
     .run = run_nodes,

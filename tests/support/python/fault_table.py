@@ -58,9 +58,8 @@ def fill(c, large=True, log_buffered=False):
 
 def held(node):
     answer = next(post(node, "kv/range", key=b64("a"), range_end=b64("c"), serializable=True))
-    return {
-        base64.b64decode(kv["key"]).decode(): base64.b64decode(kv["value"]).decode() for kv in answer.get("kvs", [])
-    }
+    kvs = answer.get("kvs", [])
+    return {base64.b64decode(kv["key"]).decode(): base64.b64decode(kv.get("value", "")).decode() for kv in kvs}
 
 
 def strike(node, command):
