@@ -324,7 +324,7 @@ static void explain_health(struct findings *list, const char *who, const struct 
         } else if (condition == CONDITION_LOG_DAMAGED) {
             const Api__ConfigurationMember *self = why_member(view->known, view->known->node);
             findings_add(list, FINDING_PROBLEM, who,
-                         "%.2000s; an I/O error may pass by itself, or with a restart; otherwise "
+                         "%.2000s; an I/O error may pass by itself; otherwise "
                          "this node may stop at any time, so replace its data while the "
                          "others are sound: let it heal, or run 'synod member replace %s'; if "
                          "they are not, take a backup, and do not restart it",

@@ -1,5 +1,5 @@
 /*
- * disk_monitor.h - notices a disk that hangs while the others' do better (docs/guide/disks.md).
+ * disk_monitor.h - notices a disk that hangs (docs/internals/disk-trouble.md).
  */
 #ifndef SYNOD_KV_REPLICA_STORAGE_DISK_MONITOR_H
 #define SYNOD_KV_REPLICA_STORAGE_DISK_MONITOR_H
