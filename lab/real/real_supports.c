@@ -83,7 +83,7 @@ int real_supports(const struct scenario *scenario, const struct real_options *op
                               engine_name(scenario->engine)));
         err = ERR_UNSUPPORTED;
     }
-    if (err == OK && scenario->overhead_percent != 0) {
+    if (err == OK && (scenario->overhead_percent != 0 || scenario->duel_percent != 0)) {
         ERR_IGNORE(buf_printf(error, "expect overhead: only the simulator counts payload"));
         err = ERR_UNSUPPORTED;
     }

@@ -50,6 +50,29 @@ static bool must_serve(const struct run *r)
     return director_of(r)->awaits_voters || run_majority(r);
 }
 
+/* In Basic Paxos, a value that loses its slot to a rival has to travel again. Chance decides how
+ * often, so a script may give those bytes their own limit, and keep a tight one for the rest. */
+static void check_overhead(struct run *r, const uint64_t *counts)
+{
+    const struct scenario *s = r->scenario;
+    uint64_t payload = counts[COUNT_PAYLOAD];
+    uint64_t duel_bytes = 0;
+    if (s->duel_percent != 0 && !engine_has_leader(run_engine(r))) {
+        duel_bytes = counts[COUNT_REPEATED] - counts[COUNT_WASTED];
+    }
+    uint64_t bytes = counts[COUNT_BYTES] - u64_min(duel_bytes, counts[COUNT_BYTES]);
+    if (s->overhead_percent != 0 && bytes * 100 > payload * (100 + s->overhead_percent)) {
+        run_miss(r, "overhead", "N1",
+                 "nodes sent %" PRIu64 " bytes for a payload of %" PRIu64 ", which is %.1f%% more",
+                 bytes, payload, 100.0 * (double) (bytes - payload) / (double) u64_max(payload, 1));
+    }
+    if (duel_bytes * 100 > payload * s->duel_percent) {
+        run_miss(r, "duel-overhead", "N1",
+                 "nodes sent %" PRIu64 " bytes again for a payload of %" PRIu64 ", which is %.1f%%",
+                 duel_bytes, payload, 100.0 * (double) duel_bytes / (double) u64_max(payload, 1));
+    }
+}
+
 /* What a script expects of the whole run. */
 static void check_totals(struct run *r)
 {
@@ -69,14 +92,7 @@ static void check_totals(struct run *r)
         run_miss(r, "settled", "R11", "the nodes agreed %s after the faults",
                  run_time(r->result->settle_us).text);
     }
-    if (s->overhead_percent != 0 &&
-        counts[COUNT_BYTES] * 100 > counts[COUNT_PAYLOAD] * (100 + s->overhead_percent)) {
-        run_miss(r, "overhead", "N1",
-                 "nodes sent %" PRIu64 " bytes for a payload of %" PRIu64 ", which is %.1f%% more",
-                 counts[COUNT_BYTES], counts[COUNT_PAYLOAD],
-                 100.0 * (double) (counts[COUNT_BYTES] - counts[COUNT_PAYLOAD]) /
-                     (double) u64_max(counts[COUNT_PAYLOAD], 1));
-    }
+    check_overhead(r, counts);
     if (s->overhead_percent == 0 && s->options[OPTION_WASTE_CHECK] != 0 &&
         !own_engine_is(s->engine) &&
         waste_exceeds_bound(counts[COUNT_WASTED], counts[COUNT_PAYLOAD])) {

@@ -459,6 +459,7 @@ struct scenario {
     uint32_t writes_min;       /* expect writes: answered before the faults end; 0: any */
     uint32_t leaders_max;      /* expect leaders: in the whole run; 0: any */
     uint32_t overhead_percent; /* expect overhead: bytes sent beyond the payload; 0: any */
+    uint32_t duel_percent;     /* expect duel-overhead: what Basic Paxos may repeat; 0: not apart */
     uint64_t settled_us;       /* expect settled: all agree so long after `length`; 0: any */
     uint64_t renewal_us;       /* expect renewals: how long one of a lease may take; 0: any */
     uint64_t leaderless_us;    /* expect leaderless-renewals: renewal_us for Basic Paxos, or 0 */
@@ -467,7 +468,7 @@ struct scenario {
     bool expect_red;
     char expect_property[SCENARIO_PROPERTY_MAX]; /* "": any */
     bool classic; /* A missed `expect` line does not fail the run; see classic.h. */
-    char unchecked[SCENARIO_UNCHECKED_MAX]; /* the `expect` lines that etcd or `classic` skips */
+    char unchecked[SCENARIO_UNCHECKED_MAX]; /* the lines that etcd or `classic` skips */
     char overruled[SCENARIO_UNCHECKED_MAX]; /* the `option` lines that `classic` overrules */
     struct scenario_point point;
 };

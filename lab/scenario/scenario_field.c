@@ -73,6 +73,7 @@ const struct field scenario_fields[] = {
     {"expect", "settled", UNIT_TIME, IN(settled_us), 1, SCENARIO_HOUR_US, true},
     {"expect", "renewals", UNIT_TIME, IN(renewal_us), 1, SCENARIO_HOUR_US, true},
     {"expect", "leaderless-renewals", UNIT_TIME, IN(leaderless_us), 1, SCENARIO_HOUR_US, true},
+    {"expect", "duel-overhead", UNIT_PERCENT, IN(duel_percent), 1, MILLION, true},
     {.line = NULL},
 };
 STATIC_ASSERT(ARRAY_SIZE(scenario_fields) <= FIELDS_MAX, "reader_fields has a flag for each");

@@ -23,7 +23,7 @@ enum {
 
 #define EXPECTATIONS                                                                               \
     "safe, available, gap, answers, voters, writes, leaders, overhead, settled, renewals, "        \
-    "leaderless-renewals, leader, median"
+    "leaderless-renewals, duel-overhead, leader, median"
 
 /* The expectations that are one field of scenario_fields, and the keyword before its value. */
 static const struct {
@@ -32,7 +32,7 @@ static const struct {
 } EXPECTED_NUMBERS[] = {
     {"answers", "from"}, {"voters", ""},        {"writes", ""},         {"leaders", ""},
     {"overhead", ""},    {"settled", "within"}, {"renewals", "within"}, {"leader", ""},
-    {"median", "within"}, {"leaderless-renewals", "within"},
+    {"median", "within"}, {"leaderless-renewals", "within"}, {"duel-overhead", ""},
 };
 
 struct parser {

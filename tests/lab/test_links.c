@@ -264,6 +264,32 @@ TEST(test_links_leaderless_renewals_bind_only_basic_paxos)
     }
 }
 
+/* All nodes propose large values at once, so Basic Paxos loses some duels. */
+#define DUELS "network delay 100us rate 3000000\nclients 12 value 16KiB think 0\nmix put 1\n"
+
+TEST(test_links_duel_overhead_takes_only_the_duels_out_of_overhead)
+{
+    static const char *const cases[][3] = {
+        {"paxos", DUELS "expect overhead 10%", "`expect overhead 10%`"},
+        {"paxos", DUELS "expect overhead 10%\nexpect duel-overhead 100%", NULL},
+        {"paxos", DUELS "expect overhead 10%\nexpect duel-overhead 1%", "duel-overhead 1%`"},
+        {"paxos", "expect overhead 20%\nexpect duel-overhead 100%", "`expect overhead 20%`"},
+        {"raft", DUELS "at 1s crash leader for 1s\nexpect duel-overhead 1%", NULL},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct scenario s;
+        struct run_result r;
+        const char *missed = cases[i][2];
+        parse_raft(cases[i][1], &s);
+        s.engine = engine_by_name(cases[i][0]);
+        sim_execute(&s, NULL, &r);
+        if (r.red != (missed != NULL) || (r.red && strstr(r.text, missed) == NULL)) {
+            fail_msg("case %zu: %s", i, r.text);
+        }
+        scenario_release(&s);
+    }
+}
+
 static double raft_round_trips_per_commit(const char *lines)
 {
     struct scenario s;

@@ -164,7 +164,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nwhen no leader times 3", "line 2: the line ends where a fault is expected"},
         {"scenario 2\nexpect green",
          "line 2: `green`: unknown expectation; one of safe, available, gap, answers, voters, "
-         "writes, leaders, overhead, settled, renewals, leaderless-renewals, leader, median, red"},
+         "writes, leaders, overhead, settled, renewals, leaderless-renewals, duel-overhead, "
+         "leader, median, red"},
         {"scenario 2\nexpect red stale",
          "line 2: `stale`: a property such as K1 is expected, or nothing for any"},
         {"scenario 2\nexpect available for 3", "line 2: `for`: `within` is expected here"},
