@@ -197,9 +197,9 @@ static int read_name(const char *word, char name[PLAY_WORD_MAX + 1], struct buf 
     size_t size = strlen(word);
     if (size > PLAY_WORD_MAX || strspn(word, NAME_CHARACTERS) < size) {
         return play_refuse(error, ERR_INVALID,
-                           "\"%s\" is not a valid key or value; use at most %u letters or digits",
-                           word,
-                           PLAY_WORD_MAX);
+                           "\"%s\" is not a valid key or value; use at most %u letters, digits, "
+                           "dots, hyphens or underscores",
+                           word, PLAY_WORD_MAX);
     }
     memcpy(name, word, size + 1);
     return OK;

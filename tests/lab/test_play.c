@@ -245,6 +245,33 @@ TEST(test_play_without_timers_only_timeout_elects)
     }
 }
 
+TEST(test_play_timeout_at_the_start_elects_in_multipaxos_only_after_heartbeats)
+{
+    static const struct {
+        const char *lines;
+        bool multipaxos_elects;
+    } cases[] = {
+        {"timers off", false},
+        {"timers off\nrun 100ms", true},
+        {"timers off\nrun 100ms\nrestart 1", false},
+        {"timers off\nrun 100ms\nrestart 1\nrun 100ms", true},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases) && has_leader(); i++) {
+        bool elects = cases[i].multipaxos_elects || strcmp(engine, "raft") == 0;
+        begin();
+        play("%s\ntimeout 1\nrun 1s", cases[i].lines);
+        assert_int_equal(number("leader"), elects ? 1 : 0);
+    }
+}
+
+TEST(test_play_key_and_value_may_have_dots_hyphens_and_underscores)
+{
+    begin_led();
+    play("put 1 a.b c-d_e\nrun until answered");
+    assert_sound();
+    assert_non_null(strstr(text_so_far(), "a.b=c-d_e"));
+}
+
 /* Under these times two timers of a candidate run out in the microsecond in which a message comes.
  */
 TEST(test_play_timers_that_run_out_together_break_no_rule)
@@ -379,7 +406,7 @@ TEST(test_play_wrong_line_names_the_remedy_and_changes_nothing)
         {"crash", "like this: crash 1"},
         {"run 5", "run 20ms"},
         {"put 1 x 1 2 3 4 5", "like this: put 1 7"},
-        {"put 1 <b>", "letters or digits"},
+        {"put 1 <b>", "letters, digits, dots, hyphens or underscores"},
         {"drop 1>2 acept", "try accept"},
         {"drop 1>9", "\"9\" is not a node"},
         {"switch zab", "use raft"},
