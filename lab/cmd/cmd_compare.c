@@ -12,6 +12,7 @@
 #include "base/text/text.h"
 #include "lab/cmd/bar.h"
 #include "lab/cmd/cmd.h"
+#include "lab/compare/answer/answer.h"
 #include "lab/compare/compare.h"
 #include "lab/compare/figures/figure.h"
 #include "lab/compare/library.h"
@@ -245,8 +246,11 @@ static int finish_compare(const struct comparison *c, const struct cmd_args *arg
 {
     uint32_t cells = c->options->scripts_count * c->options->engines_count;
     bool terminal = isatty(STDOUT_FILENO) == 1;
+    uint32_t width = terminal ? cmd_columns() : PAGE_COLUMNS;
     if (!cmd_given(args, "quiet") || c->wrong > 0) {
-        compare_text(c, stdout, terminal ? cmd_columns() : PAGE_COLUMNS, terminal);
+        compare_text(c, stdout, width, terminal);
+    } else {
+        answer_unchecked_text(c, stdout, width);
     }
     int result = cmd_given(args, "no-output") ? OK : write_comparison(c, args, files, error);
     if (terminal && !cmd_given(args, "quiet") && c->wrong + c->skipped == 0 && !c->stopped) {

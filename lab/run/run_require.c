@@ -3,7 +3,7 @@
  *
  * A run that misses a requirement is void: it has broken no property, but it was not the run that
  * the script is about. Basic Paxos has no leader, so if it ran at any time, nothing is required of
- * leaders and elections. A condition that the run cannot observe is listed as unchecked.
+ * leaders and elections. A requirement that the run cannot check is listed as unchecked.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -60,6 +60,40 @@ static bool can_observe(const struct run *r, const struct scenario_requirement *
     return can_become_true(r, &q->when);
 }
 
+static bool step_is_done(const struct run *r, uint32_t index)
+{
+    return director_of(r)->steps.done[index] >= u64_max(r->scenario->steps[index].when.times, 1);
+}
+
+static bool has_impossible_step(const struct run *r)
+{
+    for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
+        if (!step_is_done(r, i) && !can_become_true(r, &r->scenario->steps[i].when)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What a run has seen before it lost sight of a condition, as by a switch of engines, counts. */
+static bool can_check(const struct run *r, uint32_t index)
+{
+    const struct scenario_requirement *q = &r->scenario->requirements[index];
+    uint64_t times = u64_max(q->when.times, 1);
+    switch (q->kind) {
+    case REQUIRE_FAULTS:
+        return !has_impossible_step(r);
+    case REQUIRE_CONDITION:
+        return can_observe(r, q) || r->trigger.seen[index].times >= times;
+    case REQUIRE_COUNT:
+        return !COUNTS[q->what].simulated || !r->world->real;
+    case REQUIRE_MARK:
+        return (engines_of(r) & ~mark_engines(q->what)) == 0 || r->result->marks[q->what] >= times;
+    default:
+        return always_had_leaders(r);
+    }
+}
+
 /* Each function below returns whether the run has met a requirement, and otherwise prints why not.
  */
 
@@ -83,8 +117,7 @@ static bool faults_happened(const struct run *r, const uint64_t *counts, struct 
     uint64_t failed = disk_errors_hit(counts);
     for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
         const struct scenario_step *step = &r->scenario->steps[i];
-        if (director_of(r)->steps.done[i] < u64_max(step->when.times, 1) &&
-            can_become_true(r, &step->when)) {
+        if (!step_is_done(r, i) && can_become_true(r, &step->when)) {
             printer_put(why, "`");
             scenario_put_step(why, step);
             printer_put(why, "` ");
@@ -126,15 +159,13 @@ static bool is_met(const struct run *r, uint32_t index, const uint64_t *counts, 
             printer_put(why, "it happened at %.3f s", (double) seen->first_us / 1e6);
             return seen->times == 0;
         }
-        return !can_observe(r, q) || often_enough(seen->times, &q->when, why);
+        return often_enough(seen->times, &q->when, why);
     case REQUIRE_COUNT:
-        return (COUNTS[q->what].simulated && r->world->real) ||
-               often_enough(counts[COUNTS[q->what].counter], &q->when, why);
+        return often_enough(counts[COUNTS[q->what].counter], &q->when, why);
     case REQUIRE_MARK:
-        return (engines_of(r) & ~mark_engines(q->what)) != 0 ||
-               often_enough(r->result->marks[q->what], &q->when, why);
+        return often_enough(r->result->marks[q->what], &q->when, why);
     default:
-        return !always_had_leaders(r) || leader_was_in_place(q, seen, why);
+        return leader_was_in_place(q, seen, why);
     }
 }
 
@@ -144,7 +175,7 @@ static void name_skipped_step(struct run *r, const uint64_t *counts)
     for (uint32_t i = 0; i < r->scenario->steps_count; i++) {
         const struct scenario_step *step = &r->scenario->steps[i];
         bool fails = step->kind == STEP_DISK_EIO || step->kind == STEP_DISK_ENOSPC;
-        if (director_of(r)->steps.done[i] < u64_max(step->when.times, 1) ||
+        if (!step_is_done(r, i) ||
             (fails && disk_errors_hit(counts) < director_of(r)->steps.disk_errors)) {
             struct buf text;
             buf_init(&text, sizeof r->result->skipped - 1);
@@ -157,26 +188,6 @@ static void name_skipped_step(struct run *r, const uint64_t *counts)
     }
 }
 
-/* What a run has seen before it lost sight of a condition, as by a switch of engines, counts. */
-static void list_unchecked(struct run *r)
-{
-    struct buf line;
-    buf_init(&line, SCENARIO_UNCHECKED_MAX);
-    for (uint32_t i = 0; i < r->scenario->requirements_count; i++) {
-        const struct scenario_requirement *q = &r->scenario->requirements[i];
-        bool decided = r->trigger.seen[i].times >= u64_max(q->when.times, 1);
-        if (q->kind == REQUIRE_CONDITION && !can_observe(r, q) && !decided) {
-            struct printer p = {.out = &line};
-            buf_clear(&line);
-            printer_put(&p, "`");
-            scenario_put_requirement(&p, q);
-            printer_put(&p, "`");
-            list_add(r->result->unchecked, sizeof r->result->unchecked, buf_bytes(&line));
-        }
-    }
-    buf_release(&line);
-}
-
 void run_check_requirements(struct run *r, bool is_excused)
 {
     const struct scenario *s = r->scenario;
@@ -184,11 +195,17 @@ void run_check_requirements(struct run *r, bool is_excused)
     struct buf line;
     run_count_world(r, counts);
     name_skipped_step(r, counts);
-    list_unchecked(r);
+    for (uint32_t i = 0; i < s->requirements_count; i++) {
+        if (!can_check(r, i)) {
+            scenario_list_requirement(&s->requirements[i], r->result->unchecked);
+        }
+    }
     buf_init(&line, sizeof r->result->unmet - 1);
     for (uint32_t i = 0; i < s->requirements_count && !run_is_void(r->result); i++) {
         struct printer why = {.out = &line};
-        if (is_excused && !s->requirements[i].never) {
+        /* An unchecked `require faults` still requires the steps that are possible. */
+        bool is_judged = can_check(r, i) || s->requirements[i].kind == REQUIRE_FAULTS;
+        if (!is_judged || (is_excused && !s->requirements[i].never)) {
             continue;
         }
         buf_clear(&line);

@@ -162,6 +162,19 @@ void scenario_put_requirement(struct printer *p, const struct scenario_requireme
     }
 }
 
+void scenario_list_requirement(const struct scenario_requirement *q,
+                               char list[SCENARIO_UNCHECKED_MAX])
+{
+    struct buf line;
+    buf_init(&line, SCENARIO_UNCHECKED_MAX);
+    struct printer p = {.out = &line};
+    printer_put(&p, "`");
+    scenario_put_requirement(&p, q);
+    printer_put(&p, "`");
+    list_add(list, SCENARIO_UNCHECKED_MAX, buf_bytes(&line));
+    buf_release(&line);
+}
+
 /* ---- Checking ---- */
 
 static const char *why_impossible(const struct scenario *s, const struct scenario_requirement *q)

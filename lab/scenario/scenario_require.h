@@ -34,6 +34,10 @@ MUST_USE int scenario_read_requirement(struct reader *r, struct scenario *s);
 /* Prints the whole line, without a newline. */
 void scenario_put_requirement(struct printer *p, const struct scenario_requirement *q);
 
+/* Adds the line, in backquotes, to a list of unchecked lines. */
+void scenario_list_requirement(const struct scenario_requirement *q,
+                               char list[SCENARIO_UNCHECKED_MAX]);
+
 /* Can a run of this scenario meet its requirements at all? Errors: ERR_INVALID, described in
  * `error`. */
 MUST_USE int scenario_check_requirements(const struct scenario *s, struct buf *error);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "lab/real/etcd/etcd.h"
 #include "lab/sim/sim.h"
 #include "tests/support/test.h"
 
@@ -229,6 +230,7 @@ TEST(test_run_that_misses_a_requirement_is_void_and_not_red)
         {"paxos", "require reached raft_transfer_done", NULL},
         {"paxos", "when no leader crash 1\nrequire faults\nrequire leader changes", NULL},
         {"paxos", "when stops 2 crash 1\nrequire faults", "never happened"},
+        {"paxos", "when no leader crash 1\nwhen stops 2 crash 3\nrequire faults", "`when stops 2"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         char crashed[TEXT_MAX];
@@ -248,6 +250,14 @@ TEST(test_condition_that_a_run_cannot_observe_is_unchecked)
         {"paxos", "require leader changes", "`require leader changes`"},
         {"paxos", "require never stops 1", ""},
         {"raft", "require never leader elected from 2s", ""},
+        {"paxos", "require leader stays from 2s", "`require leader stays from 2s`"},
+        {"raft", "require leader stays from 2s", ""},
+        {"raft", "at 1s change 1 to paxos\nrequire leader stays", "`require leader stays`"},
+        {"paxos", "require leader 3 at 2s", "`require leader 3 at 2s`"},
+        {"paxos", "require reached raft_transfer_done", "`require reached raft_transfer_done`"},
+        {"raft", TRANSFER "at 2s change 1 to paxos\nrequire reached raft_transfer_done", ""},
+        {"paxos", "when no leader crash 1\nrequire faults", "`require faults`"},
+        {"paxos", "at 1s crash leader\nrequire faults", ""},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         char crashed[TEXT_MAX];
@@ -255,6 +265,16 @@ TEST(test_condition_that_a_run_cannot_observe_is_unchecked)
         assert_true(simulate(cases[i][0], cases[i][1], &result, crashed));
         assert_string_equal(result.unchecked, cases[i][2]);
     }
+}
+
+TEST(test_requirement_that_etcd_is_spared_is_unchecked)
+{
+    char error[TEXT_MAX];
+    struct scenario s;
+    assert_int_equal(load("raft", "require leader stays\nrequire leader 3 at 2s", &s, error), OK);
+    etcd_drop_expectations(&s);
+    assert_string_equal(s.unchecked, "`require leader stays`");
+    scenario_release(&s);
 }
 
 TEST(test_run_that_breaks_a_property_is_red_and_not_void)

@@ -286,6 +286,28 @@ def test_classic_checks_never_and_names_what_it_could_not_check():
     assert "not checked. Basic Paxos was not held to `require never leader changes`." in " ".join(r.stdout.split())
 
 
+def test_quiet_names_what_it_could_not_check():
+    script = write("stays.fault", "length 2s\nclients 2\nrequire leader stays from 1.5s\n")
+    quiet = ("compare", script, "--trials", "1", "--quiet", "--no-output", "-e")
+    assert expect(sim(*quiet, "paxos,raft"), GREEN).stdout.splitlines() == [
+        "Basic Paxos was not held to `require leader stays from 1.5s`.", "2 of 2 runs as expected"]
+    assert expect(sim(*quiet, "raft"), GREEN).stdout == "1 of 1 run as expected\n"
+
+
+def test_comparison_of_all_scripts_counts_those_with_unchecked_lines(tmp_path):
+    library = tmp_path / "lab/faults"
+    library.mkdir(parents=True)
+    calm = "length 2s\nclients 2\n"
+    (library / "standard-no-fault.fault").write_text(calm)
+    for name in "a", "b":
+        (library / f"{name}.fault").write_text(calm + "require leader stays from 1.5s\n")
+    for flags in [], ["--quiet"]:
+        r = subprocess.run([SIM, "compare", "--trials", "1", "--no-output", *flags], cwd=tmp_path,
+                           capture_output=True, text=True, check=True)
+        assert "Basic Paxos was not held to some lines of 2 scripts" in r.stdout
+        assert r.stdout.count("was not held") == 1
+
+
 def test_classic_does_not_move_the_clients_out_of_a_span():
     script = write("span.fault", "length 2s\nclients 2\nrequire never writes 1 to 2s\n")
     expect(sim("run", "--classic", script, "-e", "raft"), USAGE, "require never writes 1 to 2s: it happened")

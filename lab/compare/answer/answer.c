@@ -205,7 +205,35 @@ static const char *unchecked_of(const struct compare_cell *cell)
     return own + strspn(own, ", ");
 }
 
-/* Names each engine's unchecked lines, unless its previous script had the same ones. */
+/* A comparison of all built-in scripts has too many unchecked lines to name them. */
+static void count_unchecked(const struct comparison *c, uint32_t engine, struct buf *out)
+{
+    uint32_t scripts = 0;
+    for (uint32_t s = 0; s < c->options->scripts_count; s++) {
+        scripts += unchecked_of(compare_cell(c, s, engine))[0] != '\0';
+    }
+    if (scripts > 0) {
+        text_add(out, "%s%s was not held to some lines of %u script%s; name a script to see which.",
+                 out->size > 0 ? " " : "", ranking_title(c->options->engines[engine]), scripts,
+                 scripts == 1 ? "" : "s");
+    }
+}
+
+/* Names the engine's unchecked lines, unless its previous script had the same ones. */
+static void name_unchecked(const struct comparison *c, uint32_t engine, struct buf *out)
+{
+    const char *said = "";
+    for (uint32_t s = 0; s < c->options->scripts_count; s++) {
+        const struct compare_cell *cell = compare_cell(c, s, engine);
+        if (unchecked_of(cell)[0] == '\0' || strcmp(unchecked_of(cell), said) == 0) {
+            continue;
+        }
+        said = unchecked_of(cell);
+        text_add(out, "%s%s was not held to %s.", out->size > 0 ? " " : "",
+                 ranking_title(cell->engine), said);
+    }
+}
+
 static void say_unchecked(const struct comparison *c, struct buf *out)
 {
     for (uint32_t s = 0; s < c->options->scripts_count && out->size == 0; s++) {
@@ -214,15 +242,10 @@ static void say_unchecked(const struct comparison *c, struct buf *out)
         }
     }
     for (uint32_t e = 0; e < c->options->engines_count; e++) {
-        const char *said = "";
-        for (uint32_t s = 0; s < c->options->scripts_count; s++) {
-            const struct compare_cell *cell = compare_cell(c, s, e);
-            if (unchecked_of(cell)[0] == '\0' || strcmp(unchecked_of(cell), said) == 0) {
-                continue;
-            }
-            said = unchecked_of(cell);
-            text_add(out, "%s%s was not held to %s.", out->size > 0 ? " " : "",
-                     ranking_title(cell->engine), said);
+        if (situation_is_standard(c->options) && !c->options->brief) {
+            count_unchecked(c, e, out);
+        } else {
+            name_unchecked(c, e, out);
         }
     }
 }
@@ -430,7 +453,8 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
     table_paragraph(buf_bytes(&text), out, width);
     for (enum note note = 0; note < NOTES; note++) {
         bool is_essential = note == NOTE_UNEQUAL || note == NOTE_OVERRULED || note == NOTE_PARTIAL;
-        if ((!standard || is_essential) && say_note(c, note, &text)) {
+        bool has_room = !standard || (note == NOTE_UNCHECKED && !c->options->brief);
+        if ((has_room || is_essential) && say_note(c, note, &text)) {
             table_paragraph(buf_bytes(&text), out, width);
         }
     }
@@ -440,6 +464,16 @@ void answer_text(const struct comparison *c, const struct ranking *r, FILE *out,
     buf_clear(&text);
     say_passed(c, &text);
     table_paragraph(buf_bytes(&text), out, width);
+    buf_release(&text);
+}
+
+void answer_unchecked_text(const struct comparison *c, FILE *out, uint32_t width)
+{
+    struct buf text;
+    buf_init(&text, TEXT_MAX);
+    if (say_note(c, NOTE_UNCHECKED, &text)) {
+        table_paragraph(buf_bytes(&text), out, width);
+    }
     buf_release(&text);
 }
 

@@ -11,6 +11,9 @@
 void answer_text(const struct comparison *c, const struct ranking *r, FILE *out, uint32_t width,
                  bool colour);
 
+/* Prints only the note on lines that were not checked, if there are any. */
+void answer_unchecked_text(const struct comparison *c, FILE *out, uint32_t width);
+
 /* Writes the member "answer" of an object. It has the pictures whose scripts were run. */
 void answer_json(const struct comparison *c, const struct ranking *r, struct json *j);
 

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "consensus/engine.h"
 #include "lab/real/process_internal.h"
+#include "lab/scenario/scenario_require.h"
 
 enum { HEARTBEATS_MIN = 5 }; /* etcd refuses an election timeout of fewer heartbeats. */
 
@@ -195,6 +196,8 @@ void etcd_drop_expectations(struct scenario *s)
         if (q.kind == REQUIRE_FAULTS || q.kind == REQUIRE_LEADER_AT ||
             q.kind == REQUIRE_CONDITION) {
             s->requirements[kept++] = q;
+        } else {
+            scenario_list_requirement(&q, s->unchecked);
         }
     }
     s->requirements_count = kept;
