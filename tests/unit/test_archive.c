@@ -838,6 +838,17 @@ TEST(test_archive_other_history_before_the_base_is_refused)
     }
 }
 
+TEST(test_archive_other_history_is_refused_although_the_oldest_head_is_damaged)
+{
+    make_old_segments(3, 1);
+    for (uint64_t later = 3; later <= 6; later++) {
+        replace_segment(a.writer.archive, later,
+                        (struct archive_history) {.cluster = 7, .repair = 1});
+    }
+    file_flip(segment_path(a.writer.archive, 1, true).text, 0, 1);
+    assert_two_histories();
+}
+
 TEST(test_archive_old_base_of_another_cluster_is_refused_unless_it_is_damaged)
 {
     struct archive_maker other;

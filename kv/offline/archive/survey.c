@@ -269,8 +269,8 @@ static int walk_segments(struct walk *w, struct error *error)
     for (uint32_t i = 0; i < s->files.segments_count; i++) {
         const uint64_t first = s->files.segments[i];
         const bool older = i + 1 < s->files.segments_count && s->files.segments[i + 1] <= w->start;
-        /* The oldest head names the history. Without an id, any file may belong to another one. */
-        if (older && i > 0 && w->archive.id != 0) {
+        /* The oldest sound head names the history. Without an id, each file may have another. */
+        if (older && history_whole && w->archive.id != 0) {
             continue;
         }
         struct segment_reader r;
