@@ -133,8 +133,8 @@ static bool is_next(const struct damage_judge *j)
 static bool is_replaceable(struct damage_judge *j)
 {
     const struct context *ctx = j->ctx;
-    const bool from_own_log = j->flaws == DAMAGE_STATE && log_trimmed(ctx->log).index == 0 &&
-                              j->trimmer->in_flight == 0;
+    const bool from_own_log =
+        j->flaws == DAMAGE_STATE && log_trimmed(ctx->log).index == 0 && j->trimmer->in_flight == 0;
     if (j->flaws == 0 || (!from_own_log && !others_can_replace(j->others, j->flaws, false))) {
         return false;
     }
