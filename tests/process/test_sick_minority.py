@@ -44,6 +44,9 @@ def cut(cell, links):
 
 
 def flip_log(cell):
+    # A write replaces the log's last block from memory, which would undo a flip there.
+    cell.put("later", "x" * 8192 + "<later>")
+    wait_for(lambda: any(b"<later>" in path.read_bytes() for path in cell.sick.files("log/*.seg")), "the entry")
     strike(cell.sick, "flip <last> log/*.seg")
     cell.sick.says("damage")
 
