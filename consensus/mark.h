@@ -240,7 +240,17 @@
     /* Entries for a peer cannot be read, so the node offers a snapshot. */                        \
     X(SNAPSHOT_FOR_FAILED_LOAD, "snapshot_for_failed_load", MARK_ANY)                              \
     /* No later write has deleted what a trim left. */                                             \
-    X(REPLICA_LOG_SWEPT, "replica_log_swept", MARK_ANY)
+    X(REPLICA_LOG_SWEPT, "replica_log_swept", MARK_ANY)                                            \
+    /* Other programs' files have taken the reserve of the disk. */                                \
+    X(SPACE_CROWDED, "space_crowded", MARK_ANY)                                                    \
+    /* A crowded node raises the alarm, because too few other voters have space. */                \
+    X(SPACE_DISK_NEEDED, "space_disk_needed", MARK_ANY)                                            \
+    /* A node raises the alarm, because the store has outgrown its disk. */                        \
+    X(SPACE_OUTGROWN, "space_outgrown", MARK_ANY)                                                  \
+    /* A node starts short of its reserve, and concludes from its old alarm whom to blame. */      \
+    X(SPACE_OLD_ALARM, "space_old_alarm", MARK_ANY)                                                \
+    /* A node that cannot apply entries stops taking them, because its disk is nearly full. */     \
+    X(SPACE_LOG_PAUSED, "space_log_paused", MARK_ANY)
 /* clang-format on */
 
 enum mark {

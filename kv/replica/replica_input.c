@@ -257,6 +257,7 @@ static bool drops_entries(const struct replica *r, const struct peer *from, cons
     }
     /* A node that applies nothing trims nothing, so its log would raise NOSPACE for all. */
     if (r->disk.status.refusing && space_monitor_log_may_pause(&r->space)) {
+        context_mark(&r->ctx, MARK_SPACE_LOG_PAUSED);
         return true;
     }
     return memory_monitor_drops(&r->memory, from, m);

@@ -33,6 +33,7 @@ static const struct {
     {"slow disk", "s", COUNT_SLOW_DISKS, COUNT_SLOW_DISKS},
     {"hung disk", "s", COUNT_HUNG_DISKS, COUNT_HUNG_DISKS},
     {"lying disk", "s", COUNT_LYING_DISKS, COUNT_LYING_DISKS},
+    {"filled disk", "s", COUNT_FILLED_DISKS, COUNT_FILLED_DISKS},
     {"failed disk write", "s", COUNT_EIO_WRITES, COUNT_ENOSPC},
     {"damaged disk", "s", COUNT_FLIPS, COUNT_ROLLBACKS},
 };

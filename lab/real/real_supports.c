@@ -19,6 +19,8 @@ static const char *refusal(const struct scenario_step *step, const struct real_o
         return "the processes share one configuration file";
     case STEP_DISK_ROT:
         return "real damage does not end with the faults; use `flip` on a stopped node";
+    case STEP_DISK_FILL:
+        return "only simulated disks have a size";
     case STEP_UPGRADE:
     case STEP_DOWNGRADE:
     case STEP_RAISE:

@@ -64,11 +64,10 @@ static inline bool call_is_answered(const struct logged_call *call)
 }
 
 /* Returns whether an answered write of this kind shows that the cluster is up. Deletes and
- * compactions pass a full quota, so with a quota they show nothing. */
+ * compactions pass a full quota or disk, so they show nothing where one can be full. */
 static inline bool call_shows_service(const struct scenario *s, uint8_t kind)
 {
-    return s->options[OPTION_QUOTA] == 0 ||
-           (kind != SCENARIO_OP_DEL && kind != SCENARIO_OP_COMPACT);
+    return !scenario_limits_space(s) || (kind != SCENARIO_OP_DEL && kind != SCENARIO_OP_COMPACT);
 }
 
 /* Selects the calls that start from from_us to to_us, both included. */

@@ -43,6 +43,7 @@
     X(SLOW_DISKS, "slow disks")                                                                    \
     X(HUNG_DISKS, "hung disks")                                                                    \
     X(LYING_DISKS, "lying disks")                                                                  \
+    X(FILLED_DISKS, "disks filled by other files")                                                 \
     X(LOST_RECORDS, "un-synced records lost")                                                      \
     X(TORN_RECORDS, "torn records")                                                                \
     X(EIO_WRITES, "EIO of write")                                                                  \
@@ -53,6 +54,7 @@
     X(WIPES, "wiped disks")                                                                        \
     X(ROLLBACKS, "old images put back")                                                            \
     X(STOPS, "nodes that stopped for a failed write")                                              \
+    X(FULL_DISKS, "nodes that stopped for a full disk")                                            \
     X(REFUSALS, "nodes that refused to start on a damaged disk")                                   \
     X(STALE, "nodes that found their image to be old")                                             \
     X(LEADERS, "leader changes")                                                                   \

@@ -31,6 +31,7 @@ static const struct {
     [STEP_DISK_LIE] = {COUNT_LYING_DISKS, 0, ANY_NODE, DISK_FAULT_LIE},
     [STEP_DISK_EIO] = {0, REASON_DISK_FAILS, ANY_NODE, 0},
     [STEP_DISK_ENOSPC] = {0, REASON_DISK_FAILS, ANY_NODE, 0},
+    [STEP_DISK_FILL] = {COUNT_FILLED_DISKS, 0, ANY_NODE, 0},
     [STEP_DISK_ROT] = {COUNT_FLIPS, REASON_DAMAGED, NODE_UP, 0},
     [STEP_DISK_FLIP] = {COUNT_FLIPS, REASON_DAMAGED, NODE_DOWN, 0},
     [STEP_DISK_LOSE] = {COUNT_LOST_FILES, REASON_DAMAGED, NODE_DOWN, 0},
@@ -178,6 +179,7 @@ static void restart_node(struct run *r, enum step_cause cause, uint32_t node)
 static bool ends_fault(const struct scenario_step *step)
 {
     return (step->kind == STEP_DISK_SLOW && step->amount == 1) ||
+           (step->kind == STEP_DISK_FILL && step->amount == 0) ||
            (step->kind == STEP_CLOCK_DRIFT && step->amount == 0);
 }
 

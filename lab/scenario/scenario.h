@@ -124,6 +124,7 @@ struct scenario_span {
     X(DISK_LIE, "disk NODE lie FOR", "lying disk", NONE, DISK, NONE, HARMS | LEADER)               \
     X(DISK_EIO, "disk NODE eio CALL", "EIO", NONE, DISK, NONE, HARMS | LEADER)                     \
     X(DISK_ENOSPC, "disk NODE enospc", "ENOSPC", NONE, DISK, NONE, HARMS | LEADER)                 \
+    X(DISK_FILL, "disk NODE fill SHARE", "other files", DISK_FILL, DISK, NONE, HARMS | LEADER)     \
     X(DISK_ROT, "disk NODE rot", "latent damage", NONE, DISK, NONE, HARMS | LEADER)                \
     X(DISK_FLIP, "disk NODE flip FILE", "flip", NONE, DISK, NONE, HARMS | DOWN)                    \
     X(DISK_LOSE, "disk NODE lose FILE", "lost file", NONE, DISK, NONE, HARMS | DOWN)               \
@@ -222,7 +223,7 @@ struct scenario_step {
     uint32_t a;      /* node from 1, or SCENARIO_NODE_...; 0: not used */
     uint32_t b;      /* LINK; or HOW, `via 2`: the node that is asked first; 0: NODE */
     uint64_t for_us; /* 0: for good, where that is possible */
-    int64_t amount;  /* FACTOR, TIME (microseconds), PPM */
+    int64_t amount;  /* FACTOR, TIME (microseconds), PPM, SHARE (of 10,000) */
     struct scenario_span delay;            /* QUALITY */
     uint32_t loss_permyriad;               /* QUALITY: of 10,000 */
     uint32_t duplicate_permyriad;          /* QUALITY */
@@ -318,15 +319,16 @@ struct scenario_requirement {
 /* And the simulator around it: when a model disk begins a new log file; whether messages travel as
  * bytes of proto/wire_peer, else as objects; the percentage of each disk that the state takes
  * (sim_space.c), 0 for endless disks; how much free space nodes measure on endless disks, 0 for no
- * measurement; how many bytes each lane of a link queues; whether N1 is checked; for how long at
- * most a node collects inputs before it takes their output, 0 for not at all; whether each node has
- * limits of its own; the size of its pools if its memory is nearly full, or 0 (sim_limits.h). Both
- * worlds: whether nodes have `heal: auto`. */
+ * measurement; the size of each disk, or 0; how many bytes each lane of a link queues; whether N1
+ * is checked; for how long at most a node collects inputs before it takes their output, 0 for not
+ * at all; whether each node has limits of its own; the size of its pools if its memory is nearly
+ * full, or 0 (sim_limits.h). Both worlds: whether nodes have `heal: auto`. */
 #define SCENARIO_OPTION_MAP(X)                                                                     \
     SCENARIO_REPLICA_OPTION_MAP(X)                                                                 \
     X(DISK_BUFFER, "disk-buffer", BYTES, 1, SCENARIO_TERA, )                                       \
     X(DISK_FILL, "disk-fill", COUNT, 0, 75, )                                                      \
     X(DISK_FREE, "disk-free", BYTES, 0, SCENARIO_TERA, )                                           \
+    X(DISK_SIZE, "disk-size", BYTES, 0, SCENARIO_TERA, )                                           \
     X(WIRE, "wire", FLAG, 0, 1, )                                                                  \
     X(PEER_QUEUE, "peer-queue", BYTES, 1, SCENARIO_TERA, )                                         \
     X(WASTE_CHECK, "waste-check", FLAG, 0, 1, )                                                    \
@@ -476,6 +478,12 @@ struct scenario {
 static inline bool scenario_is_point(const struct scenario *s)
 {
     return s->point.count > 0;
+}
+
+/* Whether the cluster may refuse puts, because a quota or a disk can be full. */
+static inline bool scenario_limits_space(const struct scenario *s)
+{
+    return s->options[OPTION_QUOTA] != 0 || s->options[OPTION_DISK_SIZE] != 0;
 }
 
 /* Production's defaults, three nodes, some clients, no faults, and the oldest version. */

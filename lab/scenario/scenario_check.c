@@ -131,6 +131,8 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         {o[OPTION_GRPC] == 0 && (o[OPTION_FLOOD] | o[OPTION_FLOOD_LEASE] | o[OPTION_LISTERS] |
                                  o[OPTION_HEALTH_CHECK] | o[OPTION_PIPE_FAULTS]) != 0,
          "option: floods, listers, health checks and pipe faults require `option grpc on`"},
+        {o[OPTION_DISK_SIZE] != 0 && (o[OPTION_DISK_FILL] | o[OPTION_DISK_FREE]) != 0,
+         "option disk-size: it does not go with disk-fill or disk-free"},
         {s->progress == SWITCH_ON && s->streams == 0, "progress on: there are no streams to watch"},
         {s->reads_local && s->clients == 0, "reads local: there are no clients to read"},
         {s->reads_local && s->mix[SCENARIO_OP_GET] == 0,
@@ -227,6 +229,9 @@ static int check_step(const struct scenario *s, const struct scenario_step *step
     }
     if (err == OK && step->when.kind == WHEN_WRITES && s->clients == 0) {
         err = scenario_error(error, "there are no clients to write");
+    }
+    if (err == OK && step->kind == STEP_DISK_FILL && s->options[OPTION_DISK_SIZE] == 0) {
+        err = scenario_error(error, "the disks are endless; add `option disk-size 4GiB`");
     }
     if (err == OK && scenario_step_needs_down(step->kind)) {
         err = check_damage(s, step, g, error);

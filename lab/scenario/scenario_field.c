@@ -98,6 +98,7 @@ const struct field step_fields[] = {
     {"", "TIME", UNIT_TIME, STEP(amount), 0, SCENARIO_HOUR_US, false},
     {"", "FACTOR", UNIT_COUNT, STEP(amount), 1, MILLION, false},
     {"", "PPM", UNIT_PPM, STEP(amount), 0, 500000, false},
+    {"", "SHARE", UNIT_SHARE, STEP(amount), 0, 10000, false},
     {"", "FILE", UNIT_FILE, STEP(what), SCENARIO_FILE_LOG, SCENARIO_FILE_STATE, false},
     {"", "CALL", UNIT_CALL, STEP(what), SCENARIO_CALL_WRITE, SCENARIO_CALL_SYNC, false},
     {"", "ENGINE", UNIT_ENGINE, STEP(what), SCENARIO_ENGINE_SAME, SCENARIO_ENGINE_NEXT, false},

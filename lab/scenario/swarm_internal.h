@@ -7,6 +7,7 @@
  *     swarm_change.c   changes of the configuration and snapshots, and faults at their moment
  *     swarm_member.c   changes of the members
  *     swarm_memory.c   nodes whose memory is nearly full
+ *     swarm_disk.c     disks that fill up
  *
  * Each domain draws from a generator of its own, so that one more draw in one changes nothing in
  * the others.
@@ -45,6 +46,7 @@ enum swarm_domain {
     DOMAIN_STRAGGLER,
     DOMAIN_TURNS,
     DOMAIN_MEMORY,
+    DOMAIN_SPACE,
 };
 
 struct swarm {
@@ -111,6 +113,8 @@ void swarm_shorten_logs(struct swarm *w);
 void swarm_aim_at_snapshot(struct swarm *w, uint64_t at_us);
 /* Sometimes gives the nodes a memory plan. Comes after the snapshots and the API. */
 void swarm_memory(struct swarm *w);
+/* Sometimes gives the disks a size, and fills them. Comes after all that set limits. */
+void swarm_space(struct swarm *w);
 /* What stays broken outside of the core: the last steps. */
 void swarm_end_liveness(struct swarm *w);
 

@@ -15,6 +15,7 @@ struct sim_disk *sim_disk_new(const struct sim_disk_options *options)
 {
     struct sim_disk *d = xcalloc(1, sizeof *d);
     d->options = *options;
+    d->limit = UINT64_MAX;
     rng_init(&d->rng, options->seed);
     list_init(&d->dbs);
     return d;
@@ -150,6 +151,21 @@ void sim_disk_fail(struct sim_disk *d, enum scenario_disk_call call, int err)
     ASSERT(call == SCENARIO_CALL_WRITE || call == SCENARIO_CALL_SYNC);
     ASSERT(err == ERR_IO || err == ERR_NO_SPACE);
     d->fail[call] = err;
+}
+
+uint64_t sim_disk_used(const struct sim_disk *d)
+{
+    uint64_t bytes = 0;
+    LIST_FOR_EACH(&d->dbs, node) {
+        const struct sim_db *db = list_entry(node, struct sim_db, node);
+        bytes += db->exists ? sim_files_size(&db->files) : 0;
+    }
+    return bytes;
+}
+
+void sim_disk_limit(struct sim_disk *d, uint64_t bytes)
+{
+    d->limit = bytes;
 }
 
 int scenario_disk_call(struct sim_disk *d, enum scenario_disk_call call)

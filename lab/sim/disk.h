@@ -82,6 +82,13 @@ void sim_disk_kill(struct sim_disk *d);
  */
 void sim_disk_fail(struct sim_disk *d, enum scenario_disk_call call, int err);
 
+/* Returns the bytes that all databases take together. */
+uint64_t sim_disk_used(const struct sim_disk *d);
+
+/* Lets the databases take at most this many bytes. A call that needs more fails with ERR_NO_SPACE,
+ * as after sim_disk_fail. A new disk has no limit. */
+void sim_disk_limit(struct sim_disk *d, uint64_t bytes);
+
 /*
  * Damage to a disk no live store is open on. False: there was nothing to damage yet.
  * flip: a random byte of a random file of that database; a few places tell nobody (padding, the
@@ -113,6 +120,7 @@ struct sim_disk_counts {
     uint64_t zeroed_ends;  /* files that a crash left with zeros in their last record */
     uint64_t failed_writes, failed_syncs;
     uint64_t no_space_writes; /* of failed_writes: ENOSPC */
+    uint64_t over_limit;      /* This many of no_space_writes were due to sim_disk_limit. */
     uint64_t partial_appends; /* of failed_writes: left a part of a batch; EIO may, ENOSPC does */
     uint64_t flips, lost_files, wipes, restores;
     uint64_t silent_losses; /* of lost files: whose records no check misses */

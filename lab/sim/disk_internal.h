@@ -99,6 +99,7 @@ struct sim_disk {
     bool lie;
     bool lied;                        /* since the last sync that was one */
     int fail[SCENARIO_CALL_SYNC + 1]; /* by enum scenario_disk_call: what the next one gives */
+    uint64_t limit;                   /* See sim_disk_limit. */
     uint32_t stores;                  /* open, dead ones too */
     struct sim_disk_counts counts;
 };

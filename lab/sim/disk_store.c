@@ -74,12 +74,22 @@ static int dead(struct sim_store *s)
     return ERR_IO;
 }
 
+/* Returns the outcome of a system call that writes this many bytes. */
+static int write_call(struct sim_disk *d, uint64_t bytes)
+{
+    if (d->limit != UINT64_MAX && sim_disk_used(d) + bytes > d->limit) {
+        d->counts.over_limit++;
+        return ERR_NO_SPACE;
+    }
+    return scenario_disk_call(d, SCENARIO_CALL_WRITE);
+}
+
 /* ---- opening ---- */
 
 /* The calls that making a table, a MANIFEST and CURRENT takes. */
 static int make_calls(struct sim_disk *d)
 {
-    int rc = scenario_disk_call(d, SCENARIO_CALL_WRITE);
+    int rc = write_call(d, SIM_TABLE_BLOCK);
     d->counts.failed_writes += rc != OK ? 1 : 0;
     d->counts.no_space_writes += rc == ERR_NO_SPACE ? 1 : 0;
     if (rc != OK) {
@@ -319,7 +329,7 @@ static int sim_store_write(struct store *base, const struct store_batch *batch, 
     struct sim_wal *w = sim_files_wal(&db->files);
     struct sim_record *record = sim_record_new(batch);
     db->disk->counts.writes++;
-    rc = scenario_disk_call(db->disk, SCENARIO_CALL_WRITE);
+    rc = write_call(db->disk, record->payload);
     if (rc != OK) {
         append_failed(db->disk, w, record, rc);
         return write_failed(s, w->number, "log", rc);

@@ -229,7 +229,7 @@ static void start(struct sim *sim)
     const struct scenario *s = sim->scenario;
     const struct observer_options observer = {.engine = s->engine,
                                               .nodes = scenario_founders(s),
-                                              .quota = s->options[OPTION_QUOTA] != 0 ||
+                                              .quota = scenario_limits_space(s) ||
                                                        s->options[OPTION_DISK_FILL] != 0,
                                               .compacts = s->options[OPTION_HISTORY_KEEP] != 0,
                                               .fail = on_violation,

@@ -172,6 +172,9 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
     case STEP_DISK_ENOSPC:
         sim_disk_fail(n->disk, SCENARIO_CALL_WRITE, ERR_NO_SPACE);
         return true;
+    case STEP_DISK_FILL:
+        sim_space_fill(n, (uint64_t) step->amount);
+        return true;
     case STEP_DISK_SAVE:
         save(n);
         return true;
@@ -208,5 +211,6 @@ void sim_mend(struct world *w, uint32_t node)
     n->paused_until_us = 0;
     n->slow_until_us = 0;
     sim_network_resume(sim, n);
+    sim_space_mend(n);
     sim_rot_mend(sim, n);
 }

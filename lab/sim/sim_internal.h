@@ -119,6 +119,14 @@ struct sim_space {
     uint64_t leftovers_us;   /* when it looks for leftovers in its log next */
     uint64_t lost_us;        /* when a fault last took data from the disk */
     uint64_t lost_index;     /* of the durable state before that fault */
+
+    /* The remaining fields serve `option disk-size`. */
+    uint64_t size;
+    uint64_t others;     /* Other programs' files take this many bytes. */
+    uint64_t over_limit; /* This many failed writes have been accounted for. */
+    uint64_t least;      /* The running process has seen other files take as little as this. */
+    uint64_t life;       /* The last measurement was for this life of the node. */
+    bool squeezed;       /* The process has lost space to other files, or may believe so. */
 };
 
 /* Latent damage in a node's state. */
@@ -373,8 +381,15 @@ bool sim_member_forge(struct sim *sim, const struct node *n, const struct greeti
                       struct greeting *ret_forged);
 
 /* sim_space.c */
+void sim_space_init(const struct sim *sim, struct node *n);
 void sim_space_options(const struct sim *sim, struct replica_options *o);
 void sim_space_turn(struct sim *sim, struct node *n); /* before each turn's output is taken */
+/* Other programs' files grow or shrink until this share, of 10,000, of the disk is in use. */
+void sim_space_fill(struct node *n, uint64_t permyriad);
+/* An operator deletes the other files, and enlarges the disk. */
+void sim_space_mend(struct node *n);
+/* Whether the node has ended with this error because its disk is full. It judges that (D17). */
+bool sim_space_ran_out(struct sim *sim, struct node *n, int err);
 void sim_space_set_aside(struct node *n);             /* its state becomes evidence */
 /* Call it before a fault takes data from the node's disk. */
 void sim_space_losing(const struct sim *sim, struct node *n);

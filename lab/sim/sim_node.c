@@ -414,6 +414,10 @@ static void judge(struct sim *sim, struct node *n, int err, const char *where, c
         sim_format_refused(sim, n);
         return;
     }
+    if (sim_space_ran_out(sim, n, err)) {
+        run_restart_soon(sim->run, n->number); /* as our systemd unit does */
+        return;
+    }
     /* Damage to the state alone is none, unless the node is alone with a trimmed log. */
     bool damaged = err == ERR_COMPACTED ? n->harmed[SCENARIO_FILE_STATE]
                                         : (err == ERR_CORRUPT || err == ERR_NOT_FOUND) &&
@@ -570,6 +574,7 @@ void sim_node_init(struct sim *sim, uint32_t number)
                                           .buffer_bytes = s->options[OPTION_DISK_BUFFER]};
     n->number = number;
     n->disk = sim_disk_new(&disk);
+    sim_space_init(sim, n);
     n->factor = 1;
     n->program = FORMAT_NEWEST;
     n->anchor_us = sim->now_us;

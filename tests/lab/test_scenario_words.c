@@ -42,7 +42,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"crash leader", "line 1: `crash`: say when it happens: begin the line with `at 4s`"},
         {"at 1s disk 1 drop",
          "line 1: `drop`: unknown fault; one of slow, delay, hang, hang-state, lie, eio, enospc, "
-         "rot, flip, lose, wipe, save, restore"},
+         "fill, rot, flip, lose, wipe, save, restore"},
         {"at 1s clock 1", "line 1: the line ends too early; go on with one of jump, stop, drift"},
         {"scenario 2\nnods 3",
          "line 2: `nods`: unknown line; one of scenario, engine, mode, at, when, expect, "
@@ -109,7 +109,7 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "disk, clock"},
         {"scenario 2\nat 1s disk 1 crash",
          "line 2: `crash`: unknown fault; one of slow, delay, hang, hang-state, lie, eio, enospc, "
-         "rot, flip, lose, wipe, save, restore"},
+         "fill, rot, flip, lose, wipe, save, restore"},
         {"scenario 2\nat 1s clock 1 hang",
          "line 2: `hang`: unknown fault; one of jump, stop, drift"},
         {"scenario 2\nat 1s power-loss 8",

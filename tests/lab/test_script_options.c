@@ -45,7 +45,7 @@ TEST(test_options_have_a_setting_unless_only_the_simulator_has_them)
     for (enum scenario_option i = 0; i < SCENARIO_OPTIONS; i++) {
         bool model = i == OPTION_WIRE || i == OPTION_WATCH_FRAGMENT || i == OPTION_DISK_BUFFER ||
                      i == OPTION_ANSWER_STEP || i == OPTION_DISK_FILL || i == OPTION_DISK_FREE ||
-                     i == OPTION_WASTE_CHECK || i == OPTION_GROUP_INPUTS ||
+                     i == OPTION_DISK_SIZE || i == OPTION_WASTE_CHECK || i == OPTION_GROUP_INPUTS ||
                      i == OPTION_MIXED_LIMITS || i == OPTION_MEMORY_POOLS ||
                      (i >= OPTION_GRPC && i <= OPTION_HEALTH_CHECK);
         if (process_option_supported(i) == model) {

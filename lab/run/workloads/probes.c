@@ -9,6 +9,8 @@
  * Otherwise, probes only stand in for the clients of a script with faults and `expect available`,
  * from half its limit on (availability.h).
  *
+ * After disk troubles, probes also show that the cluster takes puts again (D18).
+ *
  * A probe is a compare-and-swap that always fails, on a key that never exists. It passes through
  * the log and is refused by a full quota, but makes no revision. It is not in the history.
  */
@@ -28,6 +30,7 @@ STATIC_ASSERT((int) RUN_PROBES_MAX <= SCENARIO_CLIENTS_MAX, "a call log has room
 
 struct probes {
     struct workload workload;
+    bool in_faults;       /* The script needs probes while its faults last. */
     bool measure;         /* The script says `probes on`. */
     uint64_t from_us;     /* Such probes begin then, shortly before the warm-up ends. */
     uint64_t interval_us; /* A fast cluster's nodes are all tried within this time. */
@@ -38,6 +41,8 @@ struct probes {
     uint64_t sampled_us;              /* The last one was sampled then. */
     uint64_t latencies_us[LATENCIES]; /* These are the last samples. */
     uint64_t sent_us[RUN_PROBES_MAX]; /* This is 0 unless that probe is open. */
+    bool recovered;                   /* A probe was answered in PHASE_DRAIN, or none is needed. */
+    int err;                          /* The last probe of that phase has ended with this. */
 };
 
 /* Returns the least recent latency. Samples do not overlap, so an outage spoils only one. */
@@ -87,6 +92,11 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
     struct run *r = w->run;
     uint64_t sent_us = p->sent_us[index];
     p->sent_us[index] = 0;
+    if (r->phase != PHASE_FAULTS) {
+        p->err = answer->err;
+        p->recovered = p->recovered || answer->err == OK;
+        return;
+    }
     if (answer->err != OK) {
         return;
     }
@@ -119,7 +129,7 @@ static void send_probe(struct probes *p, uint32_t node)
     buf_clear(&r->request);
     ask_put_if(&r->request, &(struct ask_put_if) {.key = key, .value = key, .expected = key});
     p->sent_us[index] = run_now(r);
-    if (r->hooks->probes != NULL) {
+    if (r->hooks->probes != NULL && r->phase == PHASE_FAULTS) {
         call_log_add(r->hooks->probes, &(struct logged_call) {.start_us = p->sent_us[index],
                                                               .end_us = UINT64_MAX,
                                                               .client = index,
@@ -142,7 +152,11 @@ static void send_probe(struct probes *p, uint32_t node)
 
 static uint64_t due(const struct workload *w)
 {
-    return w->run->phase == PHASE_FAULTS ? ((const struct probes *) w)->due_us : UINT64_MAX;
+    const struct probes *p = (const struct probes *) w;
+    if (w->run->phase == PHASE_DRAIN && !p->recovered) {
+        return p->due_us;
+    }
+    return w->run->phase == PHASE_FAULTS && p->in_faults ? p->due_us : UINT64_MAX;
 }
 
 /* Returns how long the probe that goes out now has the cluster to itself. */
@@ -164,9 +178,14 @@ static void turn(struct workload *w, uint64_t now)
     if (now < due(w) || run_over(r)) {
         return;
     }
+    p->node = node % r->scenario->nodes + 1;
+    if (r->phase == PHASE_DRAIN) {
+        p->due_us = now + r->scenario->options[OPTION_ELECTION];
+        send_probe(p, node);
+        return;
+    }
     p->tried++;
     p->due_us = now + u64_max(pause_us(p, r->scenario->nodes), 1);
-    p->node = node % r->scenario->nodes + 1;
     if (p->measure ? r->nodes[node].up
                    : !availability_is_owed(a) && (a->connected & 1U << node) != 0) {
         send_probe(p, node);
@@ -180,6 +199,23 @@ static void phase_ends(struct workload *w)
     }
 }
 
+static void phase_begins(struct workload *w)
+{
+    if (w->run->phase == PHASE_DRAIN) {
+        ((struct probes *) w)->due_us = run_now(w->run);
+    }
+}
+
+static bool drained(struct workload *w, bool late)
+{
+    const struct probes *p = (const struct probes *) w;
+    if (!p->recovered && late) {
+        run_fail(w->run, "D18", "the cluster takes no put after the troubles of its disks: %s",
+                 err_name(p->err));
+    }
+    return p->recovered;
+}
+
 static const struct workload_ops OPS = {
     .name = "probes",
     .first_client = RUN_PROBES_FIRST,
@@ -187,18 +223,27 @@ static const struct workload_ops OPS = {
     .due = due,
     .turn = turn,
     .answered = answered,
+    .phase_begins = phase_begins,
     .phase_ends = phase_ends,
+    .drained = drained,
 };
 
 struct workload *probes_new(struct run *r)
 {
     const struct scenario *s = r->scenario;
     uint64_t limit_us = scenario_available_us(s);
-    if (s->probes != SWITCH_ON &&
-        (s->probes == SWITCH_OFF || s->steps_count == 0 || limit_us == 0)) {
+    const bool stand_in = s->probes != SWITCH_OFF && s->steps_count > 0 && limit_us != 0;
+    const bool in_faults = s->probes == SWITCH_ON || stand_in;
+    /* A full quota, or a node outside the core, may refuse puts for good. */
+    const bool at_end = s->options[OPTION_DISK_SIZE] != 0 && s->mode == SCENARIO_SAFETY &&
+                        s->options[OPTION_QUOTA] == 0;
+    if (!in_faults && !at_end) {
         return NULL;
     }
     struct probes *p = workload_new(r, &OPS, sizeof *p);
+    p->in_faults = in_faults;
+    p->recovered = !at_end;
+    p->err = ERR_TIMEOUT;
     p->measure = s->probes == SWITCH_ON;
     uint64_t warm_up_us = scenario_warm_up_min_us(s);
     p->from_us = warm_up_us - u64_min(warm_up_us, run_elections(r, 1));
