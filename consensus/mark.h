@@ -250,7 +250,29 @@
     /* A node starts short of its reserve, and concludes from its old alarm whom to blame. */      \
     X(SPACE_OLD_ALARM, "space_old_alarm", MARK_ANY)                                                \
     /* A node that cannot apply entries stops taking them, because its disk is nearly full. */     \
-    X(SPACE_LOG_PAUSED, "space_log_paused", MARK_ANY)
+    X(SPACE_LOG_PAUSED, "space_log_paused", MARK_ANY)                                              \
+    /* A read has failed with an errno, which may pass. */                                         \
+    X(DAMAGE_IN_DOUBT, "damage_in_doubt", MARK_ANY)                                                \
+    /* A scrub can read the store again. */                                                        \
+    X(DAMAGE_DOUBT_PASSED, "damage_doubt_passed", MARK_ANY)                                        \
+    /* A read error has lasted, and the peers can replace the store. */                            \
+    X(DAMAGE_DOUBT_FINAL, "damage_doubt_final", MARK_ANY)                                          \
+    /* A node that has just healed keeps a store that it cannot read. */                           \
+    X(DAMAGE_HOLDS_BACK, "damage_holds_back", MARK_ANY)                                            \
+    /* The log was deleted or moved. */                                                            \
+    X(DAMAGE_LOG_GONE, "damage_log_gone", MARK_ANY)                                                \
+    /* A damaged node stops waiting for one with a lower id. */                                    \
+    X(DAMAGE_TURN_OVER, "damage_turn_over", MARK_ANY)                                              \
+    /* A load from a log that is gone never ends. */                                               \
+    X(DAMAGE_LOAD_LOST, "damage_load_lost", MARK_ANY)                                              \
+    /* A fetch that has blocked the node succeeds. */                                              \
+    X(DAMAGE_FETCH_RECOVERED, "damage_fetch_recovered", MARK_ANY)                                  \
+    /* A stuck node refuses a serializable read, which a peer can answer. */                       \
+    X(DAMAGE_FROZEN_READ, "damage_frozen_read", MARK_ANY)                                          \
+    /* A stuck node answers one, because it may hold the last copy. */                             \
+    X(DAMAGE_RESCUE_READ, "damage_rescue_read", MARK_ANY)                                          \
+    /* Fetches have made no progress for so long that it counts against the disk. */               \
+    X(DISK_READS_STALL, "disk_reads_stall", MARK_ANY)
 /* clang-format on */
 
 enum mark {

@@ -566,6 +566,7 @@ int replica_log_loaded(struct replica *r, uint64_t load_id, int err, struct entr
     } else if (!err_is_fatal(err)) {
         err = applier_loaded(&r->applier, err, entries);
     } else if (damage_log_is_gone(&r->judge.status)) {
+        context_mark(&r->ctx, MARK_DAMAGE_LOAD_LOST);
         r->disk.load_lost = true; /* This process may hold the last copy, so it goes on. */
         err = OK;
     } else if (load_id % 2 == 0) {
@@ -609,6 +610,7 @@ int replica_rows_fetched(struct replica *r, uint64_t fetch_id, struct blob *cons
     }
     if (r->judge.status.blocked && !r->judge.flush_failed) {
         /* The fetch has failed before. Its long wait must not pass for a hung disk now. */
+        context_mark(&r->ctx, MARK_DAMAGE_FETCH_RECOVERED);
         r->judge.status.blocked = false;
         r->disk.status.hangs = NULL;
         r->disk.status.refusing = false;

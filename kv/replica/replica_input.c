@@ -13,6 +13,9 @@ static int admit_as(struct replica *r, uint64_t id, size_t bytes, enum call_room
 {
     const bool rescues = serializable && disk_monitor_needs_rescue(&r->disk);
     int disk = r->disk.status.refusing && !rescues ? disk_monitor_refusal(&r->disk) : OK;
+    if (serializable && r->disk.status.refusing && damage_stops_writes(&r->judge.status)) {
+        context_mark(&r->ctx, rescues ? MARK_DAMAGE_RESCUE_READ : MARK_DAMAGE_FROZEN_READ);
+    }
     const struct call_admission admission = {
         .id = id,
         .bytes = bytes,

@@ -78,6 +78,17 @@ static uint64_t wait_after(struct disk_finding f)
     return f.what == FOUND_FILE_LOST || is_suspicion(f) ? FILE_WAIT_US : 0;
 }
 
+static void mark_change(const struct context *ctx, struct disk_finding f, uint8_t from, uint8_t to)
+{
+    if (to == TROUBLE_UNREADABLE) {
+        context_mark(ctx, MARK_DAMAGE_IN_DOUBT);
+    } else if (from == TROUBLE_UNREADABLE && f.what == FOUND_CLEAN_PASS) {
+        context_mark(ctx, MARK_DAMAGE_DOUBT_PASSED);
+    } else if (to == TROUBLE_BROKEN && f.store == DAMAGE_LOG) {
+        context_mark(ctx, MARK_DAMAGE_LOG_GONE);
+    }
+}
+
 bool damage_judge_found(struct damage_judge *j, struct disk_finding f)
 {
     const uint64_t now_us = j->ctx->now_us;
@@ -94,6 +105,7 @@ bool damage_judge_found(struct damage_judge *j, struct disk_finding f)
         return false;
     }
     if (kind != t->kind) {
+        mark_change(j->ctx, f, t->kind, kind);
         *t = (struct trouble) {.kind = kind, .wait_until_us = now_us + wait_after(f)};
         if (is_suspicion(f)) {
             j->verifier->asked++; /* This node wants a scrub for itself. */
@@ -101,6 +113,11 @@ bool damage_judge_found(struct damage_judge *j, struct disk_finding f)
     }
     if (kind == TROUBLE_UNREADABLE) {
         heal_doubt_read_failed(&t->doubt, now_us);
+        if (heal_doubt_is_damage(&t->doubt)) {
+            context_mark(j->ctx, MARK_DAMAGE_DOUBT_FINAL);
+        } else if (j->replaceable && j->just_healed) {
+            context_mark(j->ctx, MARK_DAMAGE_HOLDS_BACK);
+        }
     }
     if (f.store == DAMAGE_STATE && is_suspicion(f)) {
         j->job_errno_us = now_us;
@@ -120,6 +137,9 @@ static bool is_next(const struct damage_judge *j)
         if (peer->id < j->ctx->self && peer->disk_flaws != 0 && members_ready(ms, peer)) {
             wait_us += TURN_US;
         }
+    }
+    if (wait_us > 0 && j->waited_us >= wait_us) {
+        context_mark(j->ctx, MARK_DAMAGE_TURN_OVER);
     }
     const bool heard = j->ctx->now_us >= j->flaws_us + context_peer_timeout_us(j->ctx);
     return heard && j->waited_us >= wait_us;
@@ -181,12 +201,16 @@ enum disk_order damage_judge_order(const struct damage_judge *j)
  * in time, it has to stop before its memory is full. */
 void damage_judge_spare_log(struct damage_judge *j, struct replica_output *output)
 {
+    const struct replica_options *o = &j->ctx->options;
     if (!damage_log_is_gone(&j->status)) {
         return;
     }
     while (!list_empty(&output->writes)) {
         struct log_write *w = list_entry(list_pop_front(&output->writes), struct log_write, node);
         j->lost_bytes += w->bytes + LOST_OVERHEAD;
+        if (o->withheld != NULL) {
+            o->withheld(o->consensus.trace.ctx, j->ctx->self, w);
+        }
         log_write_free(w);
     }
     output->trim = (struct log_pos) {0};
