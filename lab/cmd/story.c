@@ -34,6 +34,8 @@ static const struct {
     {"hung disk", "s", COUNT_HUNG_DISKS, COUNT_HUNG_DISKS},
     {"lying disk", "s", COUNT_LYING_DISKS, COUNT_LYING_DISKS},
     {"filled disk", "s", COUNT_FILLED_DISKS, COUNT_FILLED_DISKS},
+    {"unreadable store", "s", COUNT_UNREADABLE, COUNT_UNREADABLE},
+    {"missing log", "s", COUNT_GONE_LOGS, COUNT_GONE_LOGS},
     {"failed disk write", "s", COUNT_EIO_WRITES, COUNT_ENOSPC},
     {"damaged disk", "s", COUNT_FLIPS, COUNT_ROLLBACKS},
 };

@@ -21,6 +21,14 @@ static const char *refusal(const struct scenario_step *step, const struct real_o
         return "real damage does not end with the faults; use `flip` on a stopped node";
     case STEP_DISK_FILL:
         return "only simulated disks have a size";
+    case STEP_LOG_UNREADABLE:
+    case STEP_STATE_UNREADABLE:
+    case STEP_LOG_READABLE:
+    case STEP_STATE_READABLE:
+    case STEP_LOG_DELETE:
+    case STEP_LOG_MOVE:
+    case STEP_LOG_RETURN:
+        return "only the simulator takes files from a running node";
     case STEP_UPGRADE:
     case STEP_DOWNGRADE:
     case STEP_RAISE:

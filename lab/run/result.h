@@ -44,6 +44,8 @@
     X(HUNG_DISKS, "hung disks")                                                                    \
     X(LYING_DISKS, "lying disks")                                                                  \
     X(FILLED_DISKS, "disks filled by other files")                                                 \
+    X(UNREADABLE, "unreadable logs and states")                                                    \
+    X(GONE_LOGS, "logs deleted or moved away")                                                     \
     X(LOST_RECORDS, "un-synced records lost")                                                      \
     X(TORN_RECORDS, "torn records")                                                                \
     X(EIO_WRITES, "EIO of write")                                                                  \
@@ -55,6 +57,8 @@
     X(ROLLBACKS, "old images put back")                                                            \
     X(STOPS, "nodes that stopped for a failed write")                                              \
     X(FULL_DISKS, "nodes that stopped for a full disk")                                            \
+    X(REOPENS, "nodes that opened their files again")                                              \
+    X(REBUILDS, "running nodes that gave up their state")                                          \
     X(REFUSALS, "nodes that refused to start on a damaged disk")                                   \
     X(STALE, "nodes that found their image to be old")                                             \
     X(LEADERS, "leader changes")                                                                   \

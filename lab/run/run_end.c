@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "kv/membership/heal.h"
 #include "lab/check/lincheck.h"
 #include "lab/check/waste.h"
 #include "lab/run/run_internal.h"
@@ -253,6 +254,10 @@ static void heal(struct run *r)
         run_heal(r, false);
     } else {
         run_phase(r, PHASE_SETTLE, patience(r));
+        if (scenario_troubles_disks(r->scenario)) {
+            /* It can take two scrubs until a node trusts its files again. */
+            r->deadline_us += 2 * (uint64_t) HEAL_PAUSE_MAX_US;
+        }
         run_note(r, 0, scenario_step_note(STEP_HEAL));
         run_count(r, COUNT_HEALS);
         run_heal(r, true);

@@ -38,6 +38,13 @@ static const struct {
     [STEP_DISK_WIPE] = {COUNT_WIPES, REASON_WIPED, NODE_DOWN, 0},
     [STEP_DISK_SAVE] = {0, 0, ANY_NODE, 0},
     [STEP_DISK_RESTORE] = {COUNT_ROLLBACKS, REASON_OLD_IMAGE, NODE_DOWN, 0},
+    [STEP_LOG_UNREADABLE] = {COUNT_UNREADABLE, REASON_DAMAGED, NODE_UP, 0},
+    [STEP_STATE_UNREADABLE] = {COUNT_UNREADABLE, REASON_DAMAGED, NODE_UP, 0},
+    [STEP_LOG_READABLE] = {0, 0, ANY_NODE, 0},
+    [STEP_STATE_READABLE] = {0, 0, ANY_NODE, 0},
+    [STEP_LOG_DELETE] = {COUNT_GONE_LOGS, REASON_DAMAGED, NODE_UP, 0},
+    [STEP_LOG_MOVE] = {COUNT_GONE_LOGS, REASON_DAMAGED, NODE_UP, 0},
+    [STEP_LOG_RETURN] = {0, 0, ANY_NODE, 0},
     [STEP_CLOCK_STOP] = {COUNT_CLOCK_STOPS, 0, ANY_NODE, 0},
     [STEP_CLOCK_JUMP] = {COUNT_CLOCK_JUMPS, 0, ANY_NODE, 0},
     [STEP_CLOCK_DRIFT] = {COUNT_CLOCK_DRIFTS, 0, ANY_NODE, 0},
@@ -178,14 +185,25 @@ static void restart_node(struct run *r, enum step_cause cause, uint32_t node)
 /* See scenario_undo. */
 static bool ends_fault(const struct scenario_step *step)
 {
-    return (step->kind == STEP_DISK_SLOW && step->amount == 1) ||
-           (step->kind == STEP_DISK_FILL && step->amount == 0) ||
-           (step->kind == STEP_CLOCK_DRIFT && step->amount == 0);
+    switch (step->kind) {
+    case STEP_DISK_SLOW:
+        return step->amount == 1;
+    case STEP_DISK_FILL:
+    case STEP_CLOCK_DRIFT:
+        return step->amount == 0;
+    case STEP_LOG_READABLE:
+    case STEP_STATE_READABLE:
+    case STEP_LOG_RETURN:
+        return true;
+    default:
+        return false;
+    }
 }
 
 /* Tells the checks of a fault that the world has carried out. */
 static void announce(struct run *r, const struct scenario_step *step, uint32_t node)
 {
+    r->nodes[node].reasons |= faults[step->kind].reason;
     run_stall_fault(r, node, step);
     availability_fault(r->availability, node, step);
     (void) run_workloads_step(r, node, step); /* The world has carried it out. */
@@ -229,7 +247,6 @@ static bool fault(struct run *r, const struct scenario_step *step, enum step_cau
     } else {
         note(r, node, step, effect.counter);
     }
-    r->nodes[node].reasons |= faults[step->kind].reason;
     director_of(r)->steps.disk_errors += faults[step->kind].reason == REASON_DISK_FAILS ? 1 : 0;
     announce(r, step, node);
     if (ends) {

@@ -70,7 +70,8 @@ struct scenario_span {
  *   traits  HARMS: it breaks something; the others mend or move. LEADER: NODE may also be a role
  *           or `all`. FOLLOWER: NODE may be a follower. ALL: NODE may be `all`. DOWN: the node
  *           must be down. With LEADER or ALL it may be `it`, too. RECONFIGURES: an operator
- *           carries it out. FREEZES, SLOWS_DISK and SKEWS_TIME are those of enum step_effect
+ *           carries it out. FREEZES, SLOWS_DISK, SKEWS_TIME and HIDES_FILES are those of
+ *           enum step_effect
  *
  * The order of the rows means nothing. Code that treats several kinds alike asks for a column.
  */
@@ -132,6 +133,17 @@ struct scenario_span {
     X(DISK_SAVE, "disk NODE save", "save", NONE, DISK, NONE,                                       \
       0) /* keeps a copy of what is synced */                                                      \
     X(DISK_RESTORE, "disk NODE restore", "old image", NONE, DISK, NONE, HARMS | DOWN)              \
+    X(LOG_UNREADABLE, "disk NODE unreadable log", "unreadable log", LOG_READABLE, DISK, NONE,      \
+      HARMS | LEADER | HIDES_FILES)                                                                \
+    X(STATE_UNREADABLE, "disk NODE unreadable state", "unreadable state", STATE_READABLE, DISK,    \
+      NONE, HARMS | LEADER | HIDES_FILES)                                                          \
+    X(LOG_READABLE, "disk NODE readable log", "readable log", NONE, DISK, NONE, ALL)               \
+    X(STATE_READABLE, "disk NODE readable state", "readable state", NONE, DISK, NONE, ALL)         \
+    X(LOG_DELETE, "disk NODE delete log", "deleted log", NONE, DISK, NONE,                         \
+      HARMS | LEADER | HIDES_FILES)                                                                \
+    X(LOG_MOVE, "disk NODE move log", "moved log", LOG_RETURN, DISK, NONE,                         \
+      HARMS | LEADER | HIDES_FILES)                                                                \
+    X(LOG_RETURN, "disk NODE return log", "returned log", NONE, DISK, NONE, ALL)                   \
     X(CLOCK_JUMP, "clock NODE jump TIME", "clock jump", NONE, CLOCK, NONE,                         \
       HARMS | LEADER | SKEWS_TIME)                                                                 \
     X(CLOCK_STOP, "clock NODE stop FOR", "stopped clock", NONE, CLOCK, NONE,                       \
@@ -154,9 +166,10 @@ enum step_span { STEP_SPAN_NONE, STEP_SPAN_DOWN, STEP_SPAN_PAUSED, STEP_SPAN_HUN
 
 /* What a step does to a node, as far as the checks of a run must allow for it. */
 enum step_effect {
-    EFFECT_FREEZES = 1,    /* The node cannot serve in a quorum while the step lasts. */
-    EFFECT_SLOWS_DISK = 2, /* Calls of the node's disk take longer than usual. */
-    EFFECT_SKEWS_TIME = 4, /* The node's timers fire early or late. */
+    EFFECT_FREEZES = 1,     /* The node cannot serve in a quorum while the step lasts. */
+    EFFECT_SLOWS_DISK = 2,  /* Calls of the node's disk take longer than usual. */
+    EFFECT_SKEWS_TIME = 4,  /* The node's timers fire early or late. */
+    EFFECT_HIDES_FILES = 8, /* The running node cannot read its files, or they are gone. */
 };
 
 enum scenario_file { SCENARIO_FILE_LOG = 1, SCENARIO_FILE_STATE = 2 };
@@ -546,6 +559,9 @@ uint32_t scenario_founders(const struct scenario *s);
 
 /* Returns whether the script, or another point of its series, has steps or a faulty network. */
 bool scenario_has_faults(const struct scenario *s);
+
+/* Returns whether disks can fill up, or a step has EFFECT_HIDES_FILES. */
+bool scenario_troubles_disks(const struct scenario *s);
 
 /* Does anybody watch, hold leases, or act as a user? */
 bool scenario_coordinates(const struct scenario *s);

@@ -46,7 +46,7 @@ static bool is_known_property(const char *name)
     static const struct {
         char family;
         uint64_t last;
-    } families[] = {{'R', 12}, {'P', 14}, {'K', 13}, {'D', 9}, {'C', 12}, {'N', 1}, {'A', 4}};
+    } families[] = {{'R', 12}, {'P', 14}, {'K', 13}, {'D', 19}, {'C', 12}, {'N', 1}, {'A', 4}};
     struct bytes digits = bytes_str(name + 1);
     uint64_t number = 0;
     for (uint32_t i = 0; i < ARRAY_SIZE(families); i++) {
@@ -146,8 +146,8 @@ static int check_pairs(const struct scenario *s, struct buf *error)
         {!s->expect_red && s->expect_property[0] != '\0',
          "expect: a property can only follow `expect red`"},
         {s->expect_property[0] != '\0' && !is_known_property(s->expect_property),
-         "expect red: no such property; R1 to R12, P1 to P14, K1 to K13, D1 to D9, C1 to C12, N1, "
-         "A1 to A4"},
+         "expect red: no such property; R1 to R12, P1 to P14, K1 to K13, D1 to D19, C1 to C12, "
+         "N1, A1 to A4"},
     };
     for (uint32_t i = 0; i < ARRAY_SIZE(pairs); i++) {
         if (pairs[i].wrong) {

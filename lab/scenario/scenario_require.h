@@ -17,6 +17,8 @@
     X(REFUSALS, "refused-starts", false)                                                           \
     X(JOINS, "joins", false)                                                                       \
     X(HEALED, "healed-nodes", false)                                                               \
+    X(REBUILDS, "rebuilt-states", true)                                                            \
+    X(REOPENS, "reopened-nodes", true)                                                             \
     X(SUPERSEDED, "superseded-changes", false)                                                     \
     X(REFUSED, "refused-changes", false)                                                           \
     X(SNAPSHOTS, "snapshots", false)                                                               \

@@ -1,16 +1,39 @@
 /*
- * swarm_disk.c - seeds whose disks have a size, and fill up. That comes on top of all other faults.
+ * swarm_disk.c - seeds whose disks fill up, and seeds whose nodes cannot read their files or lose
+ * their logs. Both come on top of all other faults, and of each other.
  */
 #include "base/mem.h"
 #include "lab/scenario/swarm_internal.h"
 
-enum { SPACE_PERCENT = 20, CALL_BYTES = 50 /* that a call adds to the state, roughly */ };
+enum {
+    SPACE_PERCENT = 22,
+    FILES_PERCENT = 30,
+    CALL_BYTES = 50, /* A call adds about this much to the state. */
+};
+
+#define SECOND UINT64_C(1000000)
 
 /* Returns a time for a trouble. Nothing may keep a node down when an old image is put back, so it
  * comes after the reserved time. */
 static uint64_t draw_time(struct swarm *w)
 {
     return swarm_draw(w, u64_max(w->begin_us, w->reserved_at_us), w->end_us);
+}
+
+/* With a `for_us` of 0, the fault lasts as long as it can. */
+static void emit(struct swarm *w, uint8_t kind, uint32_t node, uint64_t at_us, uint64_t for_us)
+{
+    const struct scenario_step step = {.at_us = at_us, .kind = kind, .a = node, .for_us = for_us};
+    swarm_emit(w, step);
+}
+
+/* Often makes the nodes read from their disks, where they can meet the trouble. */
+static void shrink_caches(struct swarm *w)
+{
+    if (swarm_chance(w, 50)) {
+        w->s->options[OPTION_CACHE_BYTES] = swarm_magnitude(w, 1, 256);
+        w->s->options[OPTION_LOG_MEMORY] = swarm_magnitude(w, 1, 1024);
+    }
 }
 
 /* Returns the step by which other files leave about this many bytes free. */
@@ -32,22 +55,21 @@ static uint64_t reserve_for(const struct scenario *s, uint32_t members)
 /* Other programs take a part of the reserve, or all of it. The node may then hang or restart. */
 static void crowd(struct swarm *w)
 {
-    static const uint8_t kinds[] = {STEP_STATE_HANG, STEP_STATE_HANG, STEP_DISK_HANG, STEP_CRASH};
+    static const uint8_t kinds[] = {STEP_STATE_HANG, STEP_DISK_HANG, STEP_CRASH, STEP_NONE};
     const uint64_t reserve = reserve_for(w->s, scenario_founders(w->s));
+    const uint64_t stuck_us = w->s->options[OPTION_DISK_STUCK];
     const uint8_t kind = kinds[swarm_draw(w, 0, ARRAY_SIZE(kinds) - 1)];
     const bool all = swarm_chance(w, kind == STEP_CRASH ? 60 : 10);
     const uint32_t node = all ? SCENARIO_NODE_ALL : swarm_node(w);
-    const uint64_t left = swarm_chance(w, 20) ? 0 : swarm_draw(w, reserve / 4, reserve);
+    const uint64_t left = kind == STEP_NONE ? 0 : swarm_draw(w, reserve / 4, reserve);
     struct scenario_step step = leaving(w, node, left);
     step.at_us = draw_time(w);
-    step.for_us = swarm_draw(w, w->election_us, 30 * w->election_us);
+    step.for_us = swarm_draw(w, stuck_us, 6 * stuck_us);
     swarm_emit(w, step);
-    if (swarm_chance(w, 75)) {
-        const uint64_t for_us = kind == STEP_CRASH ? w->election_us : step.for_us;
-        swarm_emit(w, (struct scenario_step) {.at_us = step.at_us + step.for_us / 3,
-                                              .kind = kind,
-                                              .a = node,
-                                              .for_us = for_us});
+    if (kind == STEP_CRASH) {
+        emit(w, kind, node, step.at_us + step.for_us / 2, w->election_us);
+    } else if (kind != STEP_NONE) {
+        emit(w, kind, node, step.at_us, step.for_us);
     }
 }
 
@@ -71,11 +93,12 @@ void swarm_space(struct swarm *w)
     o[OPTION_DISK_BUFFER] = 4096;
     o[OPTION_MIXED_LIMITS] = 0;
     o[OPTION_DISK_FREE] = 0;
+    shrink_caches(w);
     const uint64_t calls = s->clients * w->end_us / ((s->think.min + s->think.max) / 2);
     const uint64_t growth = (CALL_BYTES + s->value.max / 2) * (calls + 8);
     o[OPTION_DISK_SIZE] = 8 * (reserve_for(s, SCENARIO_NODES_MAX) + growth);
 
-    for (uint64_t i = swarm_is_calm(w) ? 0 : swarm_draw(w, 0, 6); i > 0; i--) {
+    for (uint64_t i = swarm_is_calm(w) ? 0 : swarm_draw(w, 1, 8); i > 0; i--) {
         crowd(w);
     }
     /* The system's files leave less space than the store will need. */
@@ -83,5 +106,128 @@ void swarm_space(struct swarm *w)
         const uint32_t node = swarm_chance(w, 25) ? SCENARIO_NODE_ALL : swarm_node(w);
         const uint64_t room = swarm_magnitude(w, growth / 64, growth / 2);
         swarm_add(w, leaving(w, node, reserve_for(s, s->nodes) + room));
+    }
+}
+
+/* Most troubles pass before the ten seconds after which a node may heal. */
+static void hide_files(struct swarm *w)
+{
+    static const uint8_t kinds[] = {STEP_LOG_UNREADABLE, STEP_STATE_UNREADABLE, STEP_LOG_MOVE};
+    const uint8_t kind = kinds[swarm_draw(w, 0, ARRAY_SIZE(kinds) - 1)];
+    const uint32_t some = swarm_chance(w, 33) ? SCENARIO_NODE_LEADER : swarm_node(w);
+    const uint32_t node = swarm_chance(w, 15) ? SCENARIO_NODE_ALL : some;
+    const uint64_t at_us = draw_time(w);
+    const uint64_t for_us = swarm_chance(w, 70) ? swarm_magnitude(w, SECOND / 8, 8 * SECOND)
+                                                : swarm_draw(w, 8 * SECOND, 40 * SECOND);
+    emit(w, kind, node, at_us, for_us);
+}
+
+/* Returns a node that may lose its log for good, or 0. Victims stay a minority. */
+static uint32_t choose_victim(struct swarm *w, uint32_t wanted)
+{
+    uint32_t victims = 0;
+    uint32_t last = 0;
+    for (uint32_t i = 1; i <= w->s->nodes; i++) {
+        victims += w->victim[i];
+        last = w->victim[i] ? i : last;
+    }
+    if (victims >= (w->s->nodes - 1) / 2) {
+        return last;
+    }
+    w->victim[wanted] = true;
+    return wanted;
+}
+
+/* All states rot but one, and that one lags, so it may be older than the others' logs (D15). */
+static void leave_one_source(struct swarm *w)
+{
+    const uint32_t source = swarm_node(w);
+    const uint64_t at_us = draw_time(w);
+    const uint64_t late_us = swarm_draw(w, w->election_us / 4, w->election_us);
+    swarm_emit(w, (struct scenario_step) {.at_us = at_us,
+                                          .kind = STEP_QUALITY,
+                                          .a = SCENARIO_NODE_ALL,
+                                          .b = source,
+                                          .for_us = 2 * SECOND + 12 * w->election_us,
+                                          .delay = {late_us, late_us},
+                                          .reorder = REORDER_OFF});
+    for (uint32_t i = 1; i <= w->s->nodes; i++) {
+        if (i != source) {
+            emit(w, STEP_DISK_ROT, i, at_us, 0);
+        }
+    }
+}
+
+/* Adds time after the other faults, and returns when it begins. The clients make no more calls. */
+static uint64_t prolong(struct swarm *w, uint64_t by_us)
+{
+    struct scenario *s = w->s;
+    const uint64_t at_us = w->end_us;
+    s->think.min += s->think.min * by_us / s->length_us;
+    s->think.max += s->think.max * by_us / s->length_us;
+    s->length_us += by_us;
+    w->end_us += by_us;
+    w->budget += 8;
+    emit(w, STEP_HEAL, 0, at_us, 0);
+    emit(w, STEP_RESTART, SCENARIO_NODE_ALL, at_us, 0);
+    return at_us + 4 * w->election_us;
+}
+
+/* The log fails for a short time, just when the trouble of the state has lasted long enough. */
+static void stagger(struct swarm *w)
+{
+    const uint32_t node = swarm_node(w);
+    const uint64_t at_us = prolong(w, 25 * SECOND);
+    const uint64_t log_us = at_us + swarm_draw(w, 4 * SECOND, 9 * SECOND);
+    emit(w, STEP_STATE_UNREADABLE, node, at_us, 0);
+    emit(w, STEP_LOG_UNREADABLE, node, log_us, 7 * SECOND);
+}
+
+/* Node 1 heals, and holds back when its new files fail too. Another node must not wait for it. */
+static void hold_back(struct swarm *w)
+{
+    static const uint8_t kinds[] = {STEP_STATE_UNREADABLE, STEP_LOG_UNREADABLE, STEP_LOG_MOVE};
+    const uint8_t kind = kinds[swarm_draw(w, 0, ARRAY_SIZE(kinds) - 1)];
+    const uint64_t at_us = prolong(w, 165 * SECOND);
+    const uint64_t again_us = at_us + 20 * SECOND;
+    emit(w, STEP_STATE_UNREADABLE, 1, at_us, 19 * SECOND);
+    emit(w, STEP_STATE_UNREADABLE, 1, again_us, 0);
+    emit(w, kind, w->s->nodes, again_us + SECOND, 0);
+}
+
+void swarm_files(struct swarm *w)
+{
+    struct scenario *s = w->s;
+    swarm_domain(w, DOMAIN_FILES);
+    if (s->mode != SCENARIO_SAFETY || !swarm_chance(w, FILES_PERCENT)) {
+        return;
+    }
+    s->options[OPTION_HEAL] = swarm_chance(w, 85);
+    /* Minutes cost too much with short timeouts, or with a flood. */
+    const bool prolongs = w->election_us > SECOND / 5 && s->options[OPTION_GRPC] == 0;
+    const bool holds_back = prolongs && swarm_chance(w, 50);
+    if (holds_back) {
+        s->options[OPTION_CACHE_BYTES] = 1 << 26; /* Nobody would wait for a blocked node. */
+    } else {
+        shrink_caches(w);
+    }
+    if (swarm_is_calm(w)) {
+        return;
+    }
+    for (uint64_t i = swarm_draw(w, 1, 8); i > 0; i--) {
+        hide_files(w);
+    }
+    const uint32_t victim = swarm_chance(w, 25) ? choose_victim(w, swarm_node(w)) : 0;
+    if (victim != 0) {
+        const uint64_t at_us = draw_time(w);
+        emit(w, STEP_LOG_DELETE, victim, at_us, 0);
+    }
+    if (s->nodes > 1 && s->options[OPTION_TRIM_KEEP_BYTES] <= 1 << 15 && swarm_chance(w, 50)) {
+        leave_one_source(w);
+    }
+    if (holds_back) {
+        hold_back(w);
+    } else if (prolongs) {
+        stagger(w);
     }
 }

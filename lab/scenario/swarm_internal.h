@@ -7,7 +7,7 @@
  *     swarm_change.c   changes of the configuration and snapshots, and faults at their moment
  *     swarm_member.c   changes of the members
  *     swarm_memory.c   nodes whose memory is nearly full
- *     swarm_disk.c     disks that fill up
+ *     swarm_disk.c     disks that fill up; files that are unreadable or gone
  *
  * Each domain draws from a generator of its own, so that one more draw in one changes nothing in
  * the others.
@@ -47,6 +47,7 @@ enum swarm_domain {
     DOMAIN_TURNS,
     DOMAIN_MEMORY,
     DOMAIN_SPACE,
+    DOMAIN_FILES,
 };
 
 struct swarm {
@@ -115,6 +116,8 @@ void swarm_aim_at_snapshot(struct swarm *w, uint64_t at_us);
 void swarm_memory(struct swarm *w);
 /* Sometimes gives the disks a size, and fills them. Comes after all that set limits. */
 void swarm_space(struct swarm *w);
+/* Sometimes hides files from running nodes. It may prolong the run, so it follows all faults. */
+void swarm_files(struct swarm *w);
 /* What stays broken outside of the core: the last steps. */
 void swarm_end_liveness(struct swarm *w);
 

@@ -257,6 +257,7 @@ static void start(struct sim *sim)
     arena_init(&sim->scratch, 1 << 14, SIZE_MAX / 4);
     sim->grpc = sim_grpc_new(sim);
     sim_replay_init(sim);
+    sim->troubles = scenario_troubles_disks(s);
     sim->upgrades = scenario_upgrades(s);
     buf_init(&sim->head, SIZE_MAX / 4);
     for (uint32_t a = 1; a <= s->nodes; a++) {

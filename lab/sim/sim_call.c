@@ -263,8 +263,10 @@ void sim_ask(struct world *w, uint32_t node)
         return;
     }
     replica_status(sim->nodes[node].replica, &s);
+    const bool ails = damage_bits(&s.damage) != 0 || s.damage.blocked;
+    const bool works = s.calls > 0 || sim_grpc_busy(sim->grpc);
     run_status(sim->run, node,
-               &(struct run_status){.busy = !s.begun || s.calls > 0 || sim_grpc_busy(sim->grpc),
+               &(struct run_status){.busy = !s.begun || works || ails,
                                     .stranded = sim_member_stranded(sim, &sim->nodes[node]),
                                     .commit = s.consensus.commit,
                                     .applied = s.applied,

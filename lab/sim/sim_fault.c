@@ -1,7 +1,6 @@
 /*
  * sim_fault.c - what can break here, and what mends it.
  */
-#include "base/assert.h"
 #include "lab/sim/sim_internal.h"
 
 const char *sim_refusal(const struct scenario *scenario)
@@ -17,6 +16,7 @@ const char *sim_refusal(const struct scenario *scenario)
 void sim_link(struct world *w, uint32_t from, uint32_t to, const struct link_state *state)
 {
     struct sim *sim = (struct sim *) w;
+    sim->disturbed_us = u64_max(sim->disturbed_us, sim->now_us);
     sim_network_change(sim, from, to, state);
     if (!state->cut) {
         sim_greet_all(sim);
@@ -123,6 +123,8 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
 {
     struct sim *sim = (struct sim *) w;
     struct node *n = &sim->nodes[node];
+    const bool ends_itself = scenario_step_end(step->kind) == STEP_NONE;
+    sim->disturbed_us = u64_max(sim->disturbed_us, ends_itself ? until_us : sim->now_us);
     n->disk_troubled |= scenario_step_has(step->kind, EFFECT_SLOWS_DISK);
     n->time_troubled |= scenario_step_has(step->kind, EFFECT_SKEWS_TIME);
     switch (step->kind) {
@@ -190,9 +192,10 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
         return sim_disk_lose(n->disk, step->what);
     case STEP_DISK_WIPE:
         return wipe(sim, n);
-    default:
-        ASSERT(step->kind == STEP_DISK_RESTORE);
+    case STEP_DISK_RESTORE:
         return restore(sim, n);
+    default:
+        return sim_rot_step(n, step->kind);
     }
 }
 

@@ -12,7 +12,8 @@
  *     sim_space.c    disks of a limited size, and the properties of healing
  *     sim_format.c   programs of two formats, and what must hold among them
  *     sim_fault.c    what can break
- *     sim_rot.c      latent damage, and scrubs
+ *     sim_rot.c      damage to the files of a running node, and scrubs
+ *     sim_healing.c  when a node may give up its data, and when it must
  *     sim_call.c     calls of clients
  *     sim_grpc.c     those that go through the API; sim_pipe.c: their connections
  *     sim_watch.c    their Watch streams, and the chosen log that these are judged by
@@ -51,6 +52,7 @@ enum event_kind {
     EVENT_LOAD,
     EVENT_FETCH,
     EVENT_SCRUB,
+    EVENT_LOOK,      /* a node checks that its files are there */
     EVENT_BROKEN,    /* a client notices that the node it asked is gone */
     EVENT_HELLO,     /* or its answer arrives */
     EVENT_DIAL,      /* a node tries its connections that did not come up */
@@ -119,6 +121,7 @@ struct sim_space {
     uint64_t leftovers_us;   /* when it looks for leftovers in its log next */
     uint64_t lost_us;        /* when a fault last took data from the disk */
     uint64_t lost_index;     /* of the durable state before that fault */
+    bool just_healed;        /* The node has set data aside in this run, and still has it. */
 
     /* The remaining fields serve `option disk-size`. */
     uint64_t size;
@@ -129,18 +132,35 @@ struct sim_space {
     bool squeezed;       /* The process has lost space to other files, or may believe so. */
 };
 
-/* Latent damage in a node's state. */
+enum log_place { LOG_THERE, LOG_MOVED, LOG_DELETED };
+
+/* What ails the files of a running node. */
 struct sim_rot {
-    bool present;
+    bool unreadable[SCENARIO_FILE_STATE + 1]; /* by enum scenario_file */
+    enum log_place log;
+    bool compacts;  /* Compactions read the unreadable state, so flushes can fail. */
+    bool present;   /* The state has latent damage. */
     bool verified;  /* A scrub has found the state sound at some time. */
     bool rebuilds;  /* The next start sets the state aside. */
     bool stateless; /* The node has given up its state, and no snapshot has come yet. */
+    uint64_t applied; /* The node has had a state up to this index. */
     uint64_t entry; /* The index of a log entry that cannot be read for peers, or 0. */
+};
 
-    /* The remaining fields end with the process. */
-    bool found;
-    bool job_failed; /* A fetch or a flush has met the damage. */
-    uint64_t scrub;  /* What replica_scrub_wanted said when the running scrub began, or 0. */
+/* What a process has found out about its files. All times are those of its own clock. */
+struct sim_scrubber {
+    bool found;      /* It has reported the latent damage. */
+    bool job_failed; /* A fetch or a flush has met that damage. */
+    bool errno_met;  /* A job on the state has failed with a read error. */
+    uint64_t began_us; /* The running scrub began then. This is 0 between scrubs. */
+    uint64_t wanted;   /* This is what replica_scrub_wanted said at that time. */
+    uint64_t due_us;
+    struct replica_fetch failed_fetch; /* The next look repeats it, unless its id is 0. */
+    uint64_t fetched_us;               /* The open fetches have made no progress since then. */
+    struct scenario_span log_failed;   /* These are the first and last error of the log. */
+    uint64_t replaceable_us;           /* The peers could have replaced its data since then, */
+    uint64_t turns;                    /* after at most this many nodes with lower ids. */
+    uint8_t damage;                    /* It had reported these enum disk_damage by then. */
 };
 
 struct node {
@@ -167,6 +187,7 @@ struct node {
     struct sim_disk *disk;
     struct sim_space space;
     struct sim_rot rot;
+    struct sim_scrubber scrubber;
     uint64_t joined_index; /* of the stop-sign in its welcome; 0 for a founder */
     struct {
         uint64_t inherited; /* entries up to here do not count against the window (M1) */
@@ -274,6 +295,8 @@ struct sim {
     struct configuration file;          /* the founders, as their file lists them */
     struct configuration newest;        /* of all that were chosen, without texts; at first zero */
     uint8_t homes[OBSERVER_ID_MAX + 1]; /* by id: its machine */
+    bool troubles;                      /* scenario_troubles_disks */
+    uint64_t disturbed_us;              /* A fault has begun or ended then, or will end then. */
     bool upgrades;                      /* scenario_upgrades */
     uint16_t format;                    /* that the cluster has chosen, */
     uint64_t format_index;              /* behind this slot */
@@ -394,6 +417,8 @@ void sim_space_set_aside(struct node *n);             /* its state becomes evide
 /* Call it before a fault takes data from the node's disk. */
 void sim_space_losing(const struct sim *sim, struct node *n);
 void sim_space_job_done(struct sim *sim, struct node *n, const struct snapshot_job *job);
+/* Whether nodes report `heal: ask`. Without sim.troubles, they always rebuild their states. */
+bool sim_space_asks(const struct sim *sim);
 void sim_space_refused(struct sim *sim, const struct node *n); /* a put, for NOSPACE (D12) */
 /* Whether the node, which has ended with this error, decides to replace itself (D12). */
 bool sim_space_heals(struct sim *sim, const struct node *n, int cause);
@@ -440,17 +465,31 @@ void sim_read(struct world *w, uint32_t stream, uint64_t responses);
 
 /* sim_rot.c */
 
-/* Draws whether a fetch or a flush meets the node's damage, and tells the replica if it does. */
-bool sim_rot_fails_job(struct sim *sim, struct node *n, uint32_t one_in);
-/* Returns whether a load for a peer meets damage in the log. */
+/* Carries out a step with EFFECT_HIDES_FILES, or one that ends it. Returns whether it has acted. */
+bool sim_rot_step(struct node *n, uint8_t kind);
+/* These draw whether a job meets the node's damage. If it does, they enter the node and tell the
+ * replica. */
+bool sim_rot_fails_flush(struct sim *sim, struct node *n);
+bool sim_rot_fails_fetch(struct sim *sim, struct node *n, const struct replica_fetch *fetch);
+/* Returns whether a load fails. The caller has entered the node. */
 bool sim_rot_fails_load(struct sim *sim, struct node *n, const struct load *load);
 /* A flush has met a flipped bit that the start did not notice. This enters the node. */
 void sim_rot_flip_met(struct sim *sim, struct node *n);
 void sim_rot_job_done(struct sim *sim, struct node *n, struct snapshot_job *job);
 void sim_rot_scrubbed(struct sim *sim, struct node *n);
-/* Begins a scrub that is wanted, and stops a node that may rebuild its state. */
+void sim_rot_look_later(struct sim *sim, struct node *n);
+void sim_rot_look(struct sim *sim, struct node *n); /* EVENT_LOOK */
+/* Begins a scrub that is due, and stops a node that has the order to heal. */
 void sim_rot_turn(struct sim *sim, struct node *n);
 /* Ends the damage. The caller starts the node if it is down afterwards. */
 void sim_rot_mend(struct sim *sim, struct node *n);
+
+/* sim_healing.c */
+
+/* These judge a node that is about to give up its log (D12) or its state (D15). */
+void sim_healing_judge_log(struct sim *sim, const struct node *n);
+void sim_healing_judge_state(struct sim *sim, const struct node *n);
+/* Judges whether a damaged node has waited for too long (D19). Call it at each look. */
+void sim_healing_judge_wait(struct sim *sim, struct node *n);
 
 #endif

@@ -191,6 +191,8 @@ static void log_done(struct sim *sim, struct node *n)
         struct job *job = list_entry(node, struct job, node);
         if (job->write != NULL) {
             replica_log_stored(n->replica, job->write->id);
+        } else if (damage_log_is_gone(replica_damage(n->replica))) {
+            continue;
         } else if (job->trim.index != 0) {
             replica_log_trimmed(n->replica, job->trim);
         } else {
@@ -244,8 +246,7 @@ static int state_perform(struct node *n)
 
 static void state_done(struct sim *sim, struct node *n)
 {
-    if (sim_rot_fails_job(sim, n, 500)) {
-        replica_flush_failed(n->replica);
+    if (sim_rot_fails_flush(sim, n)) {
         sim_node_leave(sim, n);
         return;
     }
@@ -356,13 +357,19 @@ static void load_done(struct sim *sim, struct node *n, const struct load *load)
     int err = logstore_read(n->data.log, load->first, load->last,
                             u64_min(load->bytes_max, LOAD_BYTES_MAX), &entries);
     sim_count(sim, COUNT_LOADS);
+    sim_node_enter(sim, n);
     if (err == OK && sim_rot_fails_load(sim, n, load)) {
         entry_list_release(&entries);
         err = ERR_IO;
     }
-    sim_node_enter(sim, n);
     err = replica_log_loaded(n->replica, load->id, err, &entries);
     entry_list_release(&entries);
+    if (err == ERR_IO && n->rot.unreadable[SCENARIO_FILE_LOG]) { /* Applying needs the entries. */
+        run_note(sim->run, n->number, "cannot read its log");
+        sim_node_stop(sim, n, false);
+        run_restart_soon(sim->run, n->number);
+        return;
+    }
     if (err != OK) {
         sim_node_fatal(sim, n, err, "a read of the log");
         return;
@@ -378,15 +385,18 @@ void sim_io_scrub(struct sim *sim, struct node *n)
 
 void sim_io_fetch(struct sim *sim, struct node *n, const struct replica_fetch *fetch)
 {
+    if (n->fetches == 0) {
+        n->scrubber.fetched_us = sim_node_local(sim, n);
+    }
     n->fetches++;
     push(sim, n, EVENT_FETCH, sim->scenario->reads, xmemdup(fetch, sizeof *fetch));
 }
 
 static void fetch_done(struct sim *sim, struct node *n, struct replica_fetch *f)
 {
-    if (sim_rot_fails_job(sim, n, 20)) {
+    n->scrubber.fetched_us = sim_node_local(sim, n);
+    if (sim_rot_fails_fetch(sim, n, f)) {
         n->fetches--;
-        (void) replica_fetch_failed(n->replica, f->id);
         sim_node_leave(sim, n);
         return;
     }
@@ -443,6 +453,9 @@ void sim_io_event(struct sim *sim, struct node *n, struct event *event)
         break;
     case EVENT_SCRUB:
         sim_rot_scrubbed(sim, n);
+        break;
+    case EVENT_LOOK:
+        sim_rot_look(sim, n);
         break;
     case EVENT_LOAD:
         load_done(sim, n, event->object);
@@ -523,9 +536,7 @@ void sim_io_release(struct node *n)
         n->flush = NULL;
     }
     n->fetches = 0;
-    n->rot.found = false;
-    n->rot.job_failed = false;
-    n->rot.scrub = 0;
+    n->scrubber = (struct sim_scrubber) {0};
     snapshot_jobs_free(n);
     jobs_free(&n->log_group);
     jobs_free(&n->log_queue);

@@ -63,6 +63,7 @@ void sim_member_chosen(struct sim *sim, const struct node *n, const struct stop_
     sim_format_chosen(sim, &next, sign->index);
     if (next.number > sim->newest.number) {
         sim->newest = next;
+        sim->disturbed_us = u64_max(sim->disturbed_us, sim->now_us);
     }
     run_configuration(sim->run, n->number, &told);
 }

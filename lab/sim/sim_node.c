@@ -110,6 +110,26 @@ void sim_node_stop_clock(struct sim *sim, struct node *n, uint64_t until_us)
 
 /* The turn. */
 
+static void note_write(struct sim *sim, const struct node *n, const struct log_write *w)
+{
+    observer_handed(sim->observer, n->id, w);
+    if (sim->tap.ctx != NULL) {
+        sim->tap.write(sim->tap.ctx, w);
+    }
+    sim_replay_keep(sim, w);
+    sim_format_handed(sim, n, w);
+    if (w->stop_sign != NULL) {
+        sim_member_chosen(sim, n, w->stop_sign);
+    }
+}
+
+/* To the checks, a write to a log that is gone is like one that never ends. */
+static void note_withheld(void *ctx, uint32_t self, const struct log_write *w)
+{
+    struct sim *sim = ctx;
+    note_write(sim, &sim->nodes[sim->homes[self]], w);
+}
+
 static void carry_out(struct sim *sim, struct node *n, struct replica_output *out)
 {
     struct list_node *node;
@@ -128,15 +148,7 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
     }
     while ((node = list_pop_front(&out->writes)) != NULL) {
         struct log_write *w = list_entry(node, struct log_write, node);
-        observer_handed(sim->observer, n->id, w);
-        if (sim->tap.ctx != NULL) {
-            sim->tap.write(sim->tap.ctx, w);
-        }
-        sim_replay_keep(sim, w);
-        sim_format_handed(sim, n, w);
-        if (w->stop_sign != NULL) {
-            sim_member_chosen(sim, n, w->stop_sign);
-        }
+        note_write(sim, n, w);
         sim_io_write(n, w);
     }
     observer_turn_ends(sim->observer, n->id);
@@ -178,6 +190,11 @@ static void tick(struct sim *sim, struct node *n)
             replica_fragment_arrived(n->replica, sim->nodes[from].id);
             sim->health.fragment_us = sim->now_us;
         }
+    }
+    if (sim->troubles) {
+        const uint64_t waited_us = sim_node_local(sim, n) - n->scrubber.fetched_us;
+        const struct read_progress reads = {.stalled_us = n->fetches > 0 ? waited_us : 0};
+        replica_reads_measured(n->replica, reads);
     }
     n->tick_us = sim_node_local(sim, n) + SLEPT_US;
     replica_tick(n->replica, sim_node_local(sim, n));
@@ -295,6 +312,7 @@ static void options_fill(const struct sim *sim, struct node *n, struct replica_o
     o->consensus.members = sim->file.members;
     o->consensus.seed = sim->scenario->seed ^ (uint64_t) n->number << 32 ^ n->life << 40;
     o->consensus.trace = sim_sink((struct sim *) sim);
+    o->withheld = note_withheld;
     o->priority = sim->scenario->priorities[n->number];
     limits_fill(sim, n, o);
     sim_format_options(sim, n, o);
@@ -470,6 +488,10 @@ void sim_node_start(struct sim *sim, struct node *n)
     if (n->replica != NULL || run_over(sim->run)) {
         return;
     }
+    if (n->rot.log == LOG_MOVED) {
+        run_restart_soon(sim->run, n->number); /* Its operator puts the log back first. */
+        return;
+    }
     if (n->claim.made) {
         sim_member_apply(sim, n);
         return;
@@ -493,6 +515,7 @@ void sim_node_start(struct sim *sim, struct node *n)
         n->data = data;
         n->wake_us = 0;
         n->busy_until_us = 0;
+        sim_rot_look_later(sim, n);
         sim_port_open(sim, n);
         run_node_up(sim->run, n->number);
         sim_greet_peers(sim, n);
@@ -553,6 +576,12 @@ void sim_node_stop(struct sim *sim, struct node *n, bool power)
         sim_disk_kill(n->disk);
     }
     node_data_close(&n->data);
+    if (n->rot.log == LOG_DELETED) { /* The process has kept the files open until now. */
+        sim_space_losing(sim, n);
+        sim_disk_set_aside(n->disk, DISK "/log");
+        n->rot.log = LOG_THERE;
+    }
+    sim->disturbed_us = u64_max(sim->disturbed_us, sim->now_us);
     run_node_down(sim->run, n->number);
     sim_greet_gone(sim, n);
     sim_network_gone(sim, n, power);

@@ -155,7 +155,8 @@ static void deliver(struct sim *sim, const struct sim_stream *s, const struct wa
     to->canceled = from->canceled;
     to->fragment = from->fragment;
     to->compact_revision = from->compact_revision;
-    if (from->refusal == ERR_UNREADABLE && !s->node->rot.job_failed) {
+    if (from->refusal == ERR_UNREADABLE && !s->node->scrubber.job_failed &&
+        !s->node->scrubber.errno_met) {
         run_fail(sim->run, "K5", "node %u cancels a watcher for damage that no read has met",
                  s->node->number);
     }

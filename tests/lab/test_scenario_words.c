@@ -42,7 +42,14 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"crash leader", "line 1: `crash`: say when it happens: begin the line with `at 4s`"},
         {"at 1s disk 1 drop",
          "line 1: `drop`: unknown fault; one of slow, delay, hang, hang-state, lie, eio, enospc, "
-         "fill, rot, flip, lose, wipe, save, restore"},
+         "fill, rot, flip, lose, wipe, save, restore, unreadable log, unreadable state, readable "
+         "log, readable state, delete log, move log, return log"},
+        {"at 1s disk 1 unreadable",
+         "line 1: the line ends too early; go on with one of log, state"},
+        {"at 1s disk 1 fill 90%",
+         "`at 1s disk 1 fill 90%`: the disks are endless; add `option disk-size 4GiB`"},
+        {"option disk-size 1GiB\noption disk-fill 50",
+         "option disk-size: it does not go with disk-fill or disk-free"},
         {"at 1s clock 1", "line 1: the line ends too early; go on with one of jump, stop, drift"},
         {"scenario 2\nnods 3",
          "line 2: `nods`: unknown line; one of scenario, engine, mode, at, when, expect, "
@@ -109,7 +116,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
          "disk, clock"},
         {"scenario 2\nat 1s disk 1 crash",
          "line 2: `crash`: unknown fault; one of slow, delay, hang, hang-state, lie, eio, enospc, "
-         "fill, rot, flip, lose, wipe, save, restore"},
+         "fill, rot, flip, lose, wipe, save, restore, unreadable log, unreadable state, readable "
+         "log, readable state, delete log, move log, return log"},
         {"scenario 2\nat 1s clock 1 hang",
          "line 2: `hang`: unknown fault; one of jump, stop, drift"},
         {"scenario 2\nat 1s power-loss 8",
@@ -208,8 +216,8 @@ TEST(test_scenario_errors_name_line_word_and_what_is_allowed)
         {"scenario 2\nnodes 5\nmix put 0",
          "mix: the clients have nothing to do; at least one weight must be above 0"},
         {"scenario 2\nnodes 5\nexpect red K99",
-         "expect red: no such property; R1 to R12, P1 to P14, K1 to K13, D1 to D9, C1 to C12, N1, "
-         "A1 to A4"},
+         "expect red: no such property; R1 to R12, P1 to P14, K1 to K13, D1 to D19, C1 to C12, "
+         "N1, A1 to A4"},
         {"scenario 2\nnodes 5\nat 1s power-loss 6",
          "`at 1s power-loss 6`: node 6 does not exist; the nodes are 1 to 5"},
         {"scenario 2\nnodes 5\nat 21s power-loss 1",

@@ -235,8 +235,8 @@ struct workload *probes_new(struct run *r)
     const bool stand_in = s->probes != SWITCH_OFF && s->steps_count > 0 && limit_us != 0;
     const bool in_faults = s->probes == SWITCH_ON || stand_in;
     /* A full quota, or a node outside the core, may refuse puts for good. */
-    const bool at_end = s->options[OPTION_DISK_SIZE] != 0 && s->mode == SCENARIO_SAFETY &&
-                        s->options[OPTION_QUOTA] == 0;
+    const bool at_end =
+        scenario_troubles_disks(s) && s->mode == SCENARIO_SAFETY && s->options[OPTION_QUOTA] == 0;
     if (!in_faults && !at_end) {
         return NULL;
     }

@@ -1,0 +1,147 @@
+/*
+ * sim_healing.c - checks when a running node gives up its log or its state, against what has really
+ * happened to the disks. The times are those that docs/guide/disks.md promises.
+ */
+#include <inttypes.h>
+
+#include "lab/sim/sim_internal.h"
+
+enum {
+    SECOND_US = 1000 * 1000,
+    ERRNO_US = 10 * SECOND_US, /* A read error has to last this long, */
+    MOVED_US = 30 * SECOND_US, /* and a log that may come back has to be away for this long. */
+    HEAL_US = 45 * SECOND_US,  /* This covers either time, and the pause until the next read. */
+    TURN_US = 60 * SECOND_US,  /* Each damaged node with a lower id may add this much. */
+    HEAL_TIMEOUTS = 10,        /* The peers get this many election timeouts to answer. */
+    TURN_AGE_US = SECOND_US / 10, /* A replica's time is that of its last tick. */
+};
+
+void sim_healing_judge_log(struct sim *sim, const struct node *n)
+{
+    const struct scenario_span failed = n->scrubber.log_failed;
+    const bool gone = damage_log_is_gone(replica_damage(n->replica));
+    const uint64_t lasted_us = (gone ? sim_node_local(sim, n) : failed.max) - failed.min;
+    if (n->rot.log != LOG_DELETED && lasted_us + TURN_AGE_US < (gone ? MOVED_US : ERRNO_US)) {
+        run_fail(sim->run, "D12", "node %u gives up its log, which was %s for only %" PRIu64 " ms",
+                 n->number, gone ? "away" : "unreadable", lasted_us / 1000);
+    }
+}
+
+/* Damage that comes after a scrub is nobody's fault, so one clean scrub makes a source. A blocked
+ * node waits for none. */
+void sim_healing_judge_state(struct sim *sim, const struct node *n)
+{
+    struct replica_status status;
+    replica_status(n->replica, &status);
+    const bool blocked = n->scrubber.job_failed || status.damage.blocked;
+    if (status.log_first <= 1 || sim->scenario->nodes == 1) {
+        return; /* The log is the source, and the start of a single node moves nothing. */
+    }
+    for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
+        const struct sim_rot *other = &sim->nodes[i].rot;
+        const bool holds = !other->stateless && other->applied + 1 >= status.log_first;
+        if (i != n->number && holds && (other->verified || blocked)) {
+            return;
+        }
+    }
+    run_fail(sim->run, "D15",
+             "node %u gives up its state, although no other was verified up to index %" PRIu64,
+             n->number, status.log_first - 1);
+}
+
+/* Returns the stores that have a trouble, or had one when the node last looked. */
+static uint8_t troubles_of(const struct node *n)
+{
+    const bool log = n->rot.unreadable[SCENARIO_FILE_LOG] || n->rot.log != LOG_THERE;
+    const bool state = n->rot.unreadable[SCENARIO_FILE_STATE] || n->rot.present;
+    return damage_bits(replica_damage(n->replica)) | (log ? DAMAGE_LOG : 0) |
+           (state ? DAMAGE_STATE : 0);
+}
+
+/* Whether the trouble that the node has to heal first goes on, and gives it no reason to hold back.
+ */
+static bool must_heal(const struct node *n)
+{
+    const struct damage_status *damage = replica_damage(n->replica);
+    const bool log = damage->log.kind != TROUBLE_NONE;
+    switch (log ? damage->log.kind : damage->state.kind) {
+    case TROUBLE_NONE:
+        return false;
+    case TROUBLE_UNREADABLE:
+        return n->rot.unreadable[log ? SCENARIO_FILE_LOG : SCENARIO_FILE_STATE] &&
+               !n->space.just_healed;
+    default:
+        return log ? n->rot.log != LOG_THERE : n->rot.present;
+    }
+}
+
+/* Whether no link loses or delays messages, and no disk is slow. */
+static bool is_calm(const struct sim *sim)
+{
+    const struct scenario *s = sim->scenario;
+    for (uint32_t a = 1; a <= s->nodes; a++) {
+        for (uint32_t b = 1; b <= s->nodes; b++) {
+            const struct link_state *link = &sim->links[a][b].state;
+            const bool loses = link->cut || link->loss_permyriad != 0 || link->mtu != 0;
+            const bool delays = link->clog_until_us > sim->now_us ||
+                                link->delay.max > s->options[OPTION_ELECTION] / 4;
+            if (loses || delays || sim->nodes[a].factor > 1 || sim->nodes[a].delay_us > 0) {
+                return false;
+            }
+        }
+    }
+    return sim->now_us > sim->disturbed_us + SECOND_US;
+}
+
+/* Whether the node's data has a replacement. Counts the damaged nodes with lower ids on the way. */
+static bool is_replaceable(struct sim *sim, const struct node *n, uint64_t *turns)
+{
+    const struct run_member *members = run_members(sim->run, sim->newest.number);
+    const bool asks = sim_space_asks(sim); /* Then any damage takes a node's log away. */
+    uint32_t voters = 0;
+    uint32_t logs = 0;
+    bool source = false;
+    for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
+        const struct node *other = &sim->nodes[i];
+        voters += run_votes(&members[i]);
+        if (other == n || other->replica == NULL || other->id != members[i].id) {
+            continue;
+        }
+        const uint8_t troubles = troubles_of(other);
+        const bool ready = sim_health_finding(&sim->world, i) == NULL;
+        const bool has_log = asks ? troubles == 0 : (troubles & DAMAGE_LOG) == 0;
+        *turns += other->id < n->id && troubles != 0;
+        logs += ready && has_log && run_votes(&members[i]);
+        source = source || (ready && troubles == 0);
+    }
+    struct replica_status status;
+    replica_status(n->replica, &status);
+    if (members[n->number].id != n->id) {
+        return false;
+    }
+    if (status.damage.log.kind == TROUBLE_NONE && !asks) {
+        return source || status.log_first <= 1;
+    }
+    return source && logs > voters / 2;
+}
+
+void sim_healing_judge_wait(struct sim *sim, struct node *n)
+{
+    struct sim_scrubber *c = &n->scrubber;
+    const uint64_t now_us = sim_node_local(sim, n);
+    const uint8_t damage = damage_bits(replica_damage(n->replica));
+    uint64_t turns = 0;
+    if (damage != c->damage || !must_heal(n) || !is_calm(sim) || !is_replaceable(sim, n, &turns)) {
+        c->damage = damage;
+        c->replaceable_us = now_us;
+        c->turns = 0;
+        return;
+    }
+    c->turns = u64_max(c->turns, turns);
+    const uint64_t answer_us = HEAL_TIMEOUTS * sim->scenario->options[OPTION_ELECTION];
+    if (now_us > c->replaceable_us + HEAL_US + c->turns * TURN_US + answer_us) {
+        run_fail(sim->run, "D19",
+                 "node %u does not heal, although its peers could replace it for %" PRIu64 " s",
+                 n->number, (now_us - c->replaceable_us) / SECOND_US);
+    }
+}
