@@ -138,17 +138,36 @@ static uint32_t choose_victim(struct swarm *w, uint32_t wanted)
     return wanted;
 }
 
+/* Adds a calm time after the other faults, and returns when it begins. The clients spread their
+ * calls over the longer run. */
+static uint64_t prolong(struct swarm *w, uint64_t by_us)
+{
+    struct scenario *s = w->s;
+    const uint64_t at_us = w->end_us;
+    s->think.min += s->think.min * by_us / s->length_us;
+    s->think.max += s->think.max * by_us / s->length_us;
+    s->length_us += by_us;
+    s->loss_permyriad = 0;
+    w->end_us += by_us;
+    w->budget += 16;
+    emit(w, STEP_HEAL, 0, at_us, 0);
+    for (uint64_t i = 0; i < 3; i++) { /* A failing write may stop a node once more. */
+        emit(w, STEP_RESTART, SCENARIO_NODE_ALL, at_us + i * 2 * SECOND, 0);
+    }
+    return at_us + 5 * SECOND;
+}
+
 /* All states rot but one, and that one lags, so it may be older than the others' logs (D15). */
 static void leave_one_source(struct swarm *w)
 {
     const uint32_t source = swarm_node(w);
-    const uint64_t at_us = draw_time(w);
-    const uint64_t late_us = swarm_draw(w, w->election_us / 4, w->election_us);
+    const uint64_t late_us = swarm_draw(w, w->election_us / 2, w->election_us);
+    const uint64_t at_us = prolong(w, 7 * SECOND + 12 * w->election_us);
+    emit(w, STEP_TRANSFER, source % w->s->nodes + 1, at_us, 0);
     swarm_emit(w, (struct scenario_step) {.at_us = at_us,
                                           .kind = STEP_QUALITY,
                                           .a = SCENARIO_NODE_ALL,
                                           .b = source,
-                                          .for_us = 2 * SECOND + 12 * w->election_us,
                                           .delay = {late_us, late_us},
                                           .reorder = REORDER_OFF});
     for (uint32_t i = 1; i <= w->s->nodes; i++) {
@@ -158,76 +177,57 @@ static void leave_one_source(struct swarm *w)
     }
 }
 
-/* Adds time after the other faults, and returns when it begins. The clients make no more calls. */
-static uint64_t prolong(struct swarm *w, uint64_t by_us)
-{
-    struct scenario *s = w->s;
-    const uint64_t at_us = w->end_us;
-    s->think.min += s->think.min * by_us / s->length_us;
-    s->think.max += s->think.max * by_us / s->length_us;
-    s->length_us += by_us;
-    w->end_us += by_us;
-    w->budget += 8;
-    emit(w, STEP_HEAL, 0, at_us, 0);
-    emit(w, STEP_RESTART, SCENARIO_NODE_ALL, at_us, 0);
-    return at_us + 4 * w->election_us;
-}
-
-/* The log fails for a short time, just when the trouble of the state has lasted long enough. */
-static void stagger(struct swarm *w)
-{
-    const uint32_t node = swarm_node(w);
-    const uint64_t at_us = prolong(w, 25 * SECOND);
-    const uint64_t log_us = at_us + swarm_draw(w, 4 * SECOND, 9 * SECOND);
-    emit(w, STEP_STATE_UNREADABLE, node, at_us, 0);
-    emit(w, STEP_LOG_UNREADABLE, node, log_us, 7 * SECOND);
-}
-
-/* Node 1 heals, and holds back when its new files fail too. Another node must not wait for it. */
-static void hold_back(struct swarm *w)
+/* The state of node 1 stays unreadable, and its log fails briefly when that has lasted long enough
+ * (D12). The node heals, and holds back when its new state fails too. The last node must not wait
+ * for it forever (D19). */
+static void outlast_the_timers(struct swarm *w)
 {
     static const uint8_t kinds[] = {STEP_STATE_UNREADABLE, STEP_LOG_UNREADABLE, STEP_LOG_MOVE};
     const uint8_t kind = kinds[swarm_draw(w, 0, ARRAY_SIZE(kinds) - 1)];
-    const uint64_t at_us = prolong(w, 165 * SECOND);
-    const uint64_t again_us = at_us + 20 * SECOND;
-    emit(w, STEP_STATE_UNREADABLE, 1, at_us, 19 * SECOND);
-    emit(w, STEP_STATE_UNREADABLE, 1, again_us, 0);
-    emit(w, kind, w->s->nodes, again_us + SECOND, 0);
+    const uint64_t at_us = prolong(w, 170 * SECOND);
+    emit(w, STEP_STATE_UNREADABLE, 1, at_us, 30 * SECOND);
+    emit(w, STEP_LOG_UNREADABLE, 1, at_us + swarm_draw(w, 4 * SECOND, 7 * SECOND), 8 * SECOND);
+    emit(w, STEP_STATE_UNREADABLE, 1, at_us + 31 * SECOND, 0);
+    emit(w, kind, w->s->nodes, at_us + 33 * SECOND, 0);
 }
 
 void swarm_files(struct swarm *w)
 {
     struct scenario *s = w->s;
+    uint64_t *o = s->options;
     swarm_domain(w, DOMAIN_FILES);
     if (s->mode != SCENARIO_SAFETY || !swarm_chance(w, FILES_PERCENT)) {
         return;
     }
-    s->options[OPTION_HEAL] = swarm_chance(w, 85);
+    o[OPTION_HEAL] = swarm_chance(w, 85);
     /* Minutes cost too much with short timeouts, or with a flood. */
-    const bool prolongs = w->election_us > SECOND / 5 && s->options[OPTION_GRPC] == 0;
-    const bool holds_back = prolongs && swarm_chance(w, 50);
-    if (holds_back) {
-        s->options[OPTION_CACHE_BYTES] = 1 << 26; /* Nobody would wait for a blocked node. */
+    const bool may_last = w->election_us > SECOND / 5 && o[OPTION_GRPC] == 0;
+    if (may_last) {
+        o[OPTION_CACHE_BYTES] = 1 << 26; /* Nobody waits for a node that a read has blocked. */
     } else {
         shrink_caches(w);
+    }
+    const bool trims_at_once = !may_last && o[OPTION_TRIM_KEEP_BYTES] <= 1 << 15;
+    if (trims_at_once) {
+        o[OPTION_TRIM_KEEP] = swarm_draw(w, 1, 4);
+        o[OPTION_FLUSH] = u64_min(o[OPTION_FLUSH], w->election_us / 10);
     }
     if (swarm_is_calm(w)) {
         return;
     }
-    for (uint64_t i = swarm_draw(w, 1, 8); i > 0; i--) {
+    for (uint64_t i = swarm_draw(w, 1, trims_at_once ? 2 : 8); i > 0; i--) {
         hide_files(w);
     }
     const uint32_t victim = swarm_chance(w, 25) ? choose_victim(w, swarm_node(w)) : 0;
     if (victim != 0) {
-        const uint64_t at_us = draw_time(w);
-        emit(w, STEP_LOG_DELETE, victim, at_us, 0);
+        emit(w, STEP_LOG_DELETE, victim, draw_time(w), 0);
     }
-    if (s->nodes > 1 && s->options[OPTION_TRIM_KEEP_BYTES] <= 1 << 15 && swarm_chance(w, 50)) {
+    if (scenario_founders(s) < 3) {
+        return;
+    }
+    if (may_last) {
+        outlast_the_timers(w);
+    } else if (trims_at_once) {
         leave_one_source(w);
-    }
-    if (holds_back) {
-        hold_back(w);
-    } else if (prolongs) {
-        stagger(w);
     }
 }
