@@ -120,6 +120,9 @@ static void hide_files(struct swarm *w)
     const uint64_t for_us = swarm_chance(w, 70) ? swarm_magnitude(w, SECOND / 8, 8 * SECOND)
                                                 : swarm_draw(w, 8 * SECOND, 40 * SECOND);
     emit(w, kind, node, at_us, for_us);
+    for (uint64_t i = swarm_chance(w, 33) ? w->s->nodes / 2 : 0; i > 0; i--) {
+        emit(w, kind, swarm_node(w), at_us, for_us); /* The others may then be no quorum. */
+    }
 }
 
 /* Returns a node that may lose its log for good, or 0. Victims stay a minority. */
