@@ -200,7 +200,7 @@ static void modules_connect(struct replica *r)
                                    USES(memory), USES(to_apply)};
     r->compactor = (struct compactor) {USES(ctx), USES(members), USES(calls), USES(writes)};
     r->verifier = (struct verifier) {USES(ctx)};
-    r->others = (struct others) {USES(members), USES(verifier)};
+    r->others = (struct others) {USES(members), USES(trimmer), USES(verifier)};
     r->judge = (struct damage_judge) {USES(ctx), USES(members), USES(trimmer), USES(verifier),
                                       USES(others)};
     r->disk = (struct disk_monitor) {USES(ctx),     USES(calls),  USES(flusher),

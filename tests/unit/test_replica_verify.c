@@ -97,6 +97,28 @@ TEST(test_replica_verify_peer_whose_state_is_older_than_either_log_is_no_source)
     assert_int_not_equal(exchange((struct told) {.trimmed = FAR}).request, 0);
 }
 
+static bool heals_once_peer_is_at(uint64_t applied, uint32_t answer)
+{
+    assert_ok(node_hear(2, REPLICA_GOSSIP, .applied = applied, .hash_index = FAR,
+                        .epoch = (uint64_t) answer << 32 | CAPABLE));
+    node_pass(node.options.gossip_us);
+    return node_heals();
+}
+
+TEST(test_replica_verify_peer_whose_state_is_older_than_a_running_trim_is_no_source)
+{
+    node.options.flush_us = 1000;
+    start_damaged_with_a_trimmed_log();
+    const uint32_t request = exchange((struct told) {0}).request;
+    node_choose_noops(20);
+    node_pass(2 * node.options.flush_us);
+    node_settle();
+    node_trim_done(); /* The next one begins at once. */
+    assert_in_range(node.trim.index, 22, 40);
+    assert_false(heals_once_peer_is_at(node.trim.index - 1, request));
+    assert_true(heals_once_peer_is_at(node.trim.index, request));
+}
+
 TEST(test_replica_verify_answer_of_long_ago_does_not_count)
 {
     start_damaged_with_a_trimmed_log();

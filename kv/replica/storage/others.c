@@ -70,8 +70,10 @@ const struct peer *others_best_source(const struct others *o, uint8_t given_up, 
     const struct members *ms = o->members;
     const struct demands sound = {members_ready, .without = DAMAGE_STATE, .verified = verified};
     const struct peer *best = NULL;
+    /* A trim that is in flight may reach the disk before the node stops. */
+    const uint64_t trimmed = u64_max(log_trimmed(ms->ctx->log).index, o->trimmer->in_flight);
     for (const struct peer *peer = ms->peers; peer < ms->peers + ms->count; peer++) {
-        const bool holds = peer->applied >= u64_max(peer->trimmed, log_trimmed(ms->ctx->log).index);
+        const bool holds = peer->applied >= u64_max(peer->trimmed, trimmed);
         /* Two nodes that give up their logs must not count on each other's states. */
         const bool both_go = (peer->disk_flaws & given_up & DAMAGE_LOG) != 0;
         if (holds && !(both_go && peer->id < ms->ctx->self) && counts(o, peer, sound)) {

@@ -7,10 +7,12 @@
 #ifndef SYNOD_KV_REPLICA_STORAGE_OTHERS_H
 #define SYNOD_KV_REPLICA_STORAGE_OTHERS_H
 
+#include "kv/replica/storage/trimmer.h"
 #include "kv/replica/storage/verifier.h"
 
 struct others {
     const struct members *members;
+    const struct trimmer *trimmer;
     const struct verifier *verifier;
 };
 
