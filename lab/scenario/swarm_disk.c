@@ -78,7 +78,7 @@ void swarm_space(struct swarm *w)
     struct scenario *s = w->s;
     uint64_t *o = s->options;
     swarm_domain(w, DOMAIN_SPACE);
-    if (s->mode != SCENARIO_SAFETY || !swarm_chance(w, SPACE_PERCENT)) {
+    if (s->mode != SCENARIO_SAFETY || swarm_chance(w, 100 - SPACE_PERCENT)) {
         return;
     }
     /* The reserve follows from these limits, and has to be small beside what a run writes. */
@@ -199,7 +199,7 @@ void swarm_files(struct swarm *w)
     struct scenario *s = w->s;
     uint64_t *o = s->options;
     swarm_domain(w, DOMAIN_FILES);
-    if (s->mode != SCENARIO_SAFETY || !swarm_chance(w, FILES_PERCENT)) {
+    if (s->mode != SCENARIO_SAFETY || swarm_chance(w, 100 - FILES_PERCENT)) {
         return;
     }
     o[OPTION_HEAL] = swarm_chance(w, 85);
