@@ -96,7 +96,9 @@ void swarm_space(struct swarm *w)
     shrink_caches(w);
     const uint64_t calls = s->clients * w->end_us / ((s->think.min + s->think.max) / 2);
     const uint64_t growth = (CALL_BYTES + s->value.max / 2) * (calls + 8);
-    o[OPTION_DISK_SIZE] = 8 * (reserve_for(s, SCENARIO_NODES_MAX) + growth);
+    /* The calls of a seed with large values depend on its nodes, and no option may. */
+    const uint64_t bound = s->value.max != 0 ? 4096 * s->value.max : growth;
+    o[OPTION_DISK_SIZE] = 8 * (reserve_for(s, SCENARIO_NODES_MAX) + bound);
 
     for (uint64_t i = swarm_is_calm(w) ? 0 : swarm_draw(w, 1, 8); i > 0; i--) {
         crowd(w);

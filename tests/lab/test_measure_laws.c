@@ -26,7 +26,7 @@ static const char *const FORMS[] = {
 static const char *const OPERANDS[][2] = {
     {"NODE", "2"},    {"FOR", "for 300ms"},      {"TIME", "20ms"},      {"LINK", "2<->all"},
     {"FACTOR", "20"}, {"QUALITY", "delay 20ms"}, {"GROUPS", "2 | 1 3"}, {"CALL", "sync"},
-    {"FILE", "log"},  {"PPM", "200ppm"},
+    {"FILE", "log"},  {"PPM", "200ppm"},         {"SHARE", "95%"},
 };
 
 /* A run without steps, and one fault for it. */
@@ -53,6 +53,7 @@ static void draw(uint8_t kind, struct sample *s)
         text_add(&text, " %s", word);
     }
     text_add(&text, "%s", scenario_step_end(kind) != STEP_NONE ? " for 300ms" : "");
+    text_add(&text, "%s", kind == STEP_DISK_FILL ? "\noption disk-size 4GiB" : "");
     assert_ok(scenario_parse(buf_bytes(&text), &s->calm, NULL));
     s->fault = s->calm.steps[0];
     scenario_release(&s->calm);
