@@ -16,8 +16,34 @@ enum {
     TURN_AGE_US = SECOND_US / 10, /* A replica's time is that of its last tick. */
 };
 
+/* Whether a quorum of the other voters has lately been heard, and had no trouble with its logs.
+ * The news of a trouble gets a few peer timeouts to arrive. */
+static bool has_sound_quorum(const struct sim *sim, const struct node *n)
+{
+    const uint64_t *o = sim->scenario->options;
+    const uint64_t news_us = 3 * (o[OPTION_GOSSIP] + o[OPTION_ELECTION]);
+    const struct run_member *members = run_members(sim->run, replica_members(n->replica)->number);
+    uint32_t voters = 0;
+    uint32_t sound = 0;
+    for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {
+        const struct sim_scrubber *other = &sim->nodes[i].scrubber;
+        const bool heard = sim->now_us < n->heard_us[members[i].id] + news_us;
+        const bool is_old_news = sim->now_us > other->log_reported_us + news_us;
+        const bool ails = other->log_failed.min != 0 && is_old_news;
+        voters += run_votes(&members[i]);
+        sound += run_votes(&members[i]) && i != n->number && heard && !ails;
+    }
+    return sound > voters / 2;
+}
+
 void sim_healing_judge_log(struct sim *sim, const struct node *n)
 {
+    const uint64_t *counts = sim->result->counts;
+    const bool news_may_be_old = counts[COUNT_CLOGGED] + counts[COUNT_CLOCK_STOPS] > 0;
+    if (!news_may_be_old && !has_sound_quorum(sim, n)) {
+        run_fail(sim->run, "D12", "node %u gives up its log without a quorum of sound logs",
+                 n->number);
+    }
     const struct scenario_span failed = n->scrubber.log_failed;
     const bool gone = damage_log_is_gone(replica_damage(n->replica));
     const uint64_t lasted_us = (gone ? sim_node_local(sim, n) : failed.max) - failed.min;

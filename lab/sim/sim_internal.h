@@ -138,29 +138,32 @@ enum log_place { LOG_THERE, LOG_MOVED, LOG_DELETED };
 struct sim_rot {
     bool unreadable[SCENARIO_FILE_STATE + 1]; /* by enum scenario_file */
     enum log_place log;
-    bool compacts;  /* Compactions read the unreadable state, so flushes can fail. */
-    bool present;   /* The state has latent damage. */
-    bool verified;  /* A scrub has found the state sound at some time. */
-    bool rebuilds;  /* The next start sets the state aside. */
-    bool stateless; /* The node has given up its state, and no snapshot has come yet. */
+    bool compacts;    /* Compactions read the unreadable state, so flushes can fail. */
+    bool present;     /* The state has latent damage. */
+    bool verified;    /* A scrub that a node has asked for has found the state sound. */
+    bool rebuilds;    /* The next start sets the state aside. */
+    bool stateless;   /* The node has given up its state, and no snapshot has come yet. */
     uint64_t applied; /* The node has had a state up to this index. */
-    uint64_t entry; /* The index of a log entry that cannot be read for peers, or 0. */
+    uint64_t entry;   /* The index of a log entry that cannot be read for peers, or 0. */
 };
 
-/* What a process has found out about its files. All times are those of its own clock. */
+/* What a process has found out about its files. Times are those of its own clock, unless noted. */
 struct sim_scrubber {
-    bool found;      /* It has reported the latent damage. */
-    bool job_failed; /* A fetch or a flush has met that damage. */
-    bool errno_met;  /* A job on the state has failed with a read error. */
+    bool found;        /* It has reported the latent damage. */
+    bool job_failed;   /* A fetch or a flush has met that damage. */
+    bool errno_met;    /* A job on the state has failed with a read error. */
     uint64_t began_us; /* The running scrub began then. This is 0 between scrubs. */
-    uint64_t wanted;   /* This is what replica_scrub_wanted said at that time. */
+    uint64_t wanted;   /* This is what replica_scrub_wanted said when that scrub began. */
     uint64_t due_us;
     struct replica_fetch failed_fetch; /* The next look repeats it, unless its id is 0. */
     uint64_t fetched_us;               /* The open fetches have made no progress since then. */
-    struct scenario_span log_failed;   /* These are the first and last error of the log. */
-    uint64_t replaceable_us;           /* The peers could have replaced its data since then, */
-    uint64_t turns;                    /* after at most this many nodes with lower ids. */
-    uint8_t damage;                    /* It had reported these enum disk_damage by then. */
+
+    /* The remaining fields serve the checks of sim_healing.c. */
+    struct scenario_span log_failed; /* The log's current trouble showed first and last then. */
+    uint64_t log_reported_us;        /* That trouble was first reported at this virtual time. */
+    uint64_t replaceable_us;         /* The peers have been able to replace its data since then. */
+    uint64_t turns;                  /* At most this many lower ids were damaged meanwhile. */
+    uint8_t damage;                  /* Its own enum disk_damage has been this meanwhile. */
 };
 
 struct node {

@@ -66,6 +66,9 @@ static void report_log(const struct sim *sim, struct node *n, uint64_t scrub_us)
     } else if (n->rot.unreadable[SCENARIO_FILE_LOG]) {
         finding.what = FOUND_ERRNO;
     }
+    if (failed->min == 0) {
+        n->scrubber.log_reported_us = sim->now_us;
+    }
     if (!damage_log_is_gone(replica_damage(n->replica))) {
         failed->max = finding.what == FOUND_CLEAN_PASS ? 0 : sim_node_local(sim, n);
         failed->min = finding.what == FOUND_ERRNO && failed->min != 0 ? failed->min : failed->max;

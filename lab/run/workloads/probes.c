@@ -42,7 +42,7 @@ struct probes {
     uint64_t latencies_us[LATENCIES]; /* These are the last samples. */
     uint64_t sent_us[RUN_PROBES_MAX]; /* This is 0 unless that probe is open. */
     bool recovered;                   /* A probe was answered in PHASE_DRAIN, or none is needed. */
-    int err;                          /* The last probe of that phase has ended with this. */
+    int err;                          /* A running node last answered with this there. */
 };
 
 /* Returns the least recent latency. Samples do not overlap, so an outage spoils only one. */
@@ -93,7 +93,7 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
     uint64_t sent_us = p->sent_us[index];
     p->sent_us[index] = 0;
     if (r->phase != PHASE_FAULTS) {
-        p->err = answer->err;
+        p->err = answer->err == ERR_UNREACHABLE ? p->err : answer->err;
         p->recovered = p->recovered || answer->err == OK;
         return;
     }
