@@ -119,6 +119,18 @@ static bool is_calm(const struct sim *sim)
     return sim->now_us > sim->disturbed_us + SECOND_US;
 }
 
+/* Whether the log holds the entries of two rounds of gossip. With less, a node may never hear that
+ * a peer's state reaches the start of its log. Looks are a second apart. */
+static bool log_outlasts_gossip(const struct sim *sim, struct node *n)
+{
+    struct replica_status status;
+    replica_status(n->replica, &status);
+    const uint64_t per_second = status.applied - u64_min(status.applied, n->scrubber.applied);
+    const uint64_t needed = per_second * 2 * sim->scenario->options[OPTION_GOSSIP] / SECOND_US;
+    n->scrubber.applied = status.applied;
+    return status.log_first <= 1 || status.log_first + needed <= status.applied + 1;
+}
+
 /* Whether the node's data has a replacement. Counts the damaged nodes with lower ids on the way. */
 static bool is_replaceable(struct sim *sim, const struct node *n, uint64_t *turns)
 {
@@ -157,7 +169,8 @@ void sim_healing_judge_wait(struct sim *sim, struct node *n)
     const uint64_t now_us = sim_node_local(sim, n);
     const uint8_t damage = damage_bits(replica_damage(n->replica));
     uint64_t turns = 0;
-    if (damage != c->damage || !must_heal(n) || !is_calm(sim) || !is_replaceable(sim, n, &turns)) {
+    const bool can_tell = log_outlasts_gossip(sim, n) && is_calm(sim);
+    if (damage != c->damage || !must_heal(n) || !can_tell || !is_replaceable(sim, n, &turns)) {
         c->damage = damage;
         c->replaceable_us = now_us;
         c->turns = 0;

@@ -161,6 +161,7 @@ struct sim_scrubber {
     /* The remaining fields serve the checks of sim_healing.c. */
     struct scenario_span log_failed; /* The log's current trouble showed first and last then. */
     uint64_t log_reported_us;        /* That trouble was first reported at this virtual time. */
+    uint64_t applied;                /* The node had applied this index at its last look. */
     uint64_t replaceable_us;         /* The peers have been able to replace its data since then. */
     uint64_t turns;                  /* At most this many lower ids were damaged meanwhile. */
     uint8_t damage;                  /* Its own enum disk_damage has been this meanwhile. */
