@@ -40,8 +40,9 @@ static void shrink_caches(struct swarm *w)
 static struct scenario_step leaving(const struct swarm *w, uint32_t node, uint64_t bytes)
 {
     const uint64_t share = u64_min(bytes * 10000 / w->s->options[OPTION_DISK_SIZE], 9999);
-    return (struct scenario_step) {
-        .kind = STEP_DISK_FILL, .a = node, .amount = (int64_t) (10000 - share)};
+    return (struct scenario_step) {.kind = STEP_DISK_FILL,
+                                   .a = node,
+                                   .amount = (int64_t) (10000 - share)};
 }
 
 /* Returns about how much space a node keeps free for this many members. */

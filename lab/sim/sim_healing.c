@@ -8,11 +8,11 @@
 
 enum {
     SECOND_US = 1000 * 1000,
-    ERRNO_US = 10 * SECOND_US, /* A read error has to last this long, */
-    MOVED_US = 30 * SECOND_US, /* and a log that may come back has to be away for this long. */
-    HEAL_US = 45 * SECOND_US,  /* This covers either time, and the pause until the next read. */
-    TURN_US = 60 * SECOND_US,  /* Each damaged node with a lower id may add this much. */
-    HEAL_TIMEOUTS = 10,        /* The peers get this many election timeouts to answer. */
+    ERRNO_US = 10 * SECOND_US,    /* A read error has to last this long, */
+    MOVED_US = 30 * SECOND_US,    /* and a log that may come back has to be away for this long. */
+    HEAL_US = 45 * SECOND_US,     /* This covers either time, and the pause until the next read. */
+    TURN_US = 60 * SECOND_US,     /* Each damaged node with a lower id may add this much. */
+    HEAL_TIMEOUTS = 10,           /* The peers get this many election timeouts to answer. */
     TURN_AGE_US = SECOND_US / 10, /* A replica's time is that of its last tick. */
 };
 
