@@ -60,7 +60,8 @@ void sim_healing_judge_state(struct sim *sim, const struct node *n)
     struct replica_status status;
     replica_status(n->replica, &status);
     const bool blocked = n->scrubber.job_failed || status.damage.blocked;
-    if (status.log_first <= 1 || sim->scenario->nodes == 1) {
+    const bool keeps_log = status.damage.log.kind == TROUBLE_NONE;
+    if ((keeps_log && status.log_first <= 1) || sim->scenario->nodes == 1) {
         return; /* The log is the source, and the start of a single node moves nothing. */
     }
     for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {

@@ -137,6 +137,10 @@ static void carry_out(struct sim *sim, struct node *n, struct replica_output *ou
                             out->flush != NULL || out->replies_count > 0)) {
         run_fail(sim->run, "D3", "node %u takes part before it has bootstrapped", n->number);
     }
+    if (damage_log_is_gone(replica_damage(n->replica)) &&
+        (!list_empty(&out->writes) || out->trim.index != 0 || out->sweep)) {
+        run_fail(sim->run, "D1", "node %u writes to a log that it knows to be gone", n->number);
+    }
     if (out->configuration != NULL) {
         sim_io_configure(sim, n, out->configuration);
     }

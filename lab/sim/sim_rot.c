@@ -214,6 +214,10 @@ void sim_rot_look(struct sim *sim, struct node *n)
         restart(sim, n, "opens its files again", COUNT_REOPENS);
         return;
     }
+    if (whole && damage_log_is_gone(replica_damage(n->replica)) &&
+        replica_disk_order(n->replica) == DISK_SERVE) {
+        run_fail(sim->run, "D12", "node %u does not open its log, which is back", n->number);
+    }
     sim_healing_judge_wait(sim, n);
     sim_rot_look_later(sim, n);
     sim_node_enter(sim, n);
@@ -244,6 +248,7 @@ static void give_up_state(struct sim *sim, struct node *n)
 static void give_up_log(struct sim *sim, struct node *n)
 {
     sim_healing_judge_log(sim, n);
+    sim_healing_judge_state(sim, n); /* The state goes with the log. */
     sim_space_losing(sim, n);
     n->harmed[SCENARIO_FILE_LOG] = true;
     sim_node_fatal(sim, n, ERR_CORRUPT, "the order to heal");
