@@ -185,6 +185,7 @@ bool sim_fault(struct world *w, uint32_t node, const struct scenario_step *step,
         return true;
     case STEP_DISK_FLIP:
         n->harmed[step->what] = true;
+        sim_space_losing(sim, n);
         return sim_disk_flip(n->disk, step->what);
     case STEP_DISK_LOSE:
         n->harmed[step->what] = true;

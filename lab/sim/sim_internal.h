@@ -121,6 +121,8 @@ struct sim_space {
     uint64_t leftovers_us;   /* when it looks for leftovers in its log next */
     uint64_t lost_us;        /* when a fault last took data from the disk */
     uint64_t lost_index;     /* of the durable state before that fault */
+    uint32_t lost_id;        /* of the member that had that state */
+    bool lost_verified;      /* A scrub had found that state sound. */
     bool just_healed;        /* The node has set data aside in this run. */
 
     /* The remaining fields serve `option disk-size`. */
