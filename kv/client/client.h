@@ -23,12 +23,13 @@
  * answered within attempt_ms. The call is sent only to a node that has greeted. Copies may share a
  * thin link, so a large message that is on course to arrive in time is not late until only
  * attempt_ms is left. A call has at most one open attempt at each endpoint. It repeats failed ones
- * after a back-off, which gets shorter near the deadline, and cancels the rest when it ends.
+ * after a back-off, which gets shorter near the deadline, and cancels the rest when it ends. Only a
+ * late renewal of a lease at etcd is taken back, so that the node can be asked again.
  *
- * A node that has failed a call, or was late, is avoided: calls for any endpoint go to the one
- * whose last failure is longest ago. Answers to other calls do not change that order, because a
- * node with a bad disk still answers many. A call for one endpoint never moves, but its failure
- * counts, too.
+ * A node is avoided if it has failed a call, has taken longer than attempt_ms, or has let another
+ * greet first. Calls for any endpoint go to the one whose last failure is longest ago. Answers to
+ * other calls do not change that order, because a node with a bad disk still answers many. A call
+ * for one endpoint never moves, but its failure counts, too.
  *
  * Without `retry`, no server sees a call twice. Only a call for any endpoint that HTTP/2 proves
  * unseen goes on to the next one, as in gRPC's own libraries. Calls return to the first endpoint

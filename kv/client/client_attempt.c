@@ -230,6 +230,7 @@ static void attempt_connected(struct client_attempt *a)
     op->connected |= op->hedged ? client_attempt_bit(a) : 0;
     for (struct client_attempt *other = &op->first; other != NULL; other = other->next) {
         if (other->state == ATTEMPT_WAITING && !client_server_takes(other->server, op)) {
+            client_avoid(op->client, (int32_t) other->server->index);
             client_attempt_close(other);
         }
     }

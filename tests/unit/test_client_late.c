@@ -153,6 +153,86 @@ TEST(test_client_slow_etcd_gets_one_copy_and_may_still_answer_it)
     assert_ended(CLIENT_OK, 0, false);
 }
 
+TEST(test_client_late_renewal_is_asked_again_only_at_etcd)
+{
+    for (int synod = 0; synod <= 1; synod++) {
+        rig_start(synod, NULL, 1);
+        fake_etcd_freeze(rig.servers[2], true);
+        begin_call((struct client_request) {.path = CLIENT_LEASE_KEEP_ALIVE,
+                                            .endpoint = CLIENT_ANY},
+                   1);
+        be_late();
+        be_late();
+        pass(GREETING_MS + TICK_MS);
+        pass(GREETING_MS);
+        assert_held(1, synod ? 1 : 0, 0);
+        assert_int_equal(calls(0), synod ? 1 : 2);
+        answer(0, fine);
+        assert_ended(CLIENT_OK, 0, false);
+        if (!synod) {
+            rig_stop();
+        }
+    }
+}
+
+TEST(test_client_slow_etcd_may_still_answer_a_read)
+{
+    rig_start(false, NULL, 1);
+    begin_call((struct client_request) {.path = CLIENT_RANGE, .endpoint = CLIENT_ANY}, 1);
+    be_late();
+    assert_held(1, 1, 0);
+    answer(0, fine);
+    assert_ended(CLIENT_OK, 0, false);
+}
+
+TEST(test_client_node_that_greets_late_but_first_keeps_the_later_calls)
+{
+    rig_start(true, NULL, 1);
+    for (uint32_t i = 0; i < SERVERS; i++) {
+        fake_etcd_freeze(rig.servers[i], true);
+    }
+    begin_write(1);
+    pass(GREETING_MS + TICK_MS);
+    fake_etcd_freeze(rig.servers[0], false);
+    rig_settle();
+    answer(0, fine);
+    begin_write(1);
+    assert_held(1, 0, 0);
+}
+
+TEST(test_client_node_that_does_not_greet_delays_only_one_call)
+{
+    rig_start(true, NULL, 1);
+    fake_etcd_freeze(rig.servers[0], true);
+    for (int32_t i = 1; i < SERVERS; i++) { /* The others have failed before. */
+        begin_call((struct client_request) {.path = CLIENT_RANGE, .endpoint = i}, 1);
+        answer((uint32_t) i, no_leader);
+        run_out();
+    }
+    begin_write(1);
+    pass(GREETING_MS + TICK_MS);
+    answer(1, fine);
+    begin_write(1);
+    assert_held(0, 1, 0);
+}
+
+TEST(test_client_large_message_on_course_is_left_alone_but_its_node_is_avoided)
+{
+    rig_start(true, NULL, 1);
+    begin_write(1);
+    answer(0, fine);
+    fake_etcd_freeze(rig.servers[0], true);
+    begin_write(1500 * 1000); /* Two thirds of it fit into the window. */
+    be_late();
+    assert_int_equal(fake_etcd_accepted(rig.servers[1]), 0);
+    fake_etcd_freeze(rig.servers[0], false);
+    rig_settle();
+    answer(0, fine);
+    assert_ended(CLIENT_OK, 0, false);
+    begin_write(1);
+    assert_held(0, 1, 0);
+}
+
 TEST(test_client_call_for_one_endpoint_is_never_late)
 {
     rig_start(true, NULL, 1);
