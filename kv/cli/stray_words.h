@@ -14,8 +14,8 @@
 /* Refuses such a line, or prints a note if scripts may rely on it. Returns an exit code. */
 int stray_words_check(struct cli *cli, const struct cli_args *args);
 
-/* Whether the word is true, false, yes, no, on or off, in any letter case. The short forms 0, 1, y
- * and n count too, but not at the end of a range, where they are usual. */
-bool stray_words_is_boolean(struct bytes word, bool ends_range);
+/* Whether this start or end of a range is true, false, yes, no, on or off, in any letter case. The
+ * short forms 0, 1, y and n count too, unless the range ends at one character, as `0 9` does. */
+bool stray_words_is_boolean(struct bytes word, struct bytes range_end);
 
 #endif

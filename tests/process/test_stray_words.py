@@ -107,7 +107,9 @@ def test_such_a_word_can_be_a_key_that_is_read_and_deleted(c, words):
         assert c.get("true") is None
 
 
-@pytest.mark.parametrize("words", ["a --prev-kv on --range", "a on --prev-kv", "a --prev-kv -- on", "a --prev-kv y"])
+@pytest.mark.parametrize(
+    "words", ["a --prev-kv on --range", "a on --prev-kv", "a --prev-kv -- on", "a --prev-kv y", "--prev-kv 0 c"]
+)
 def test_a_range_that_is_meant_is_deleted(c, words):
     for line in f"del {words}", "txn":
         c.put("b", "1")

@@ -313,9 +313,8 @@ struct op_words {
     uint32_t count;
     struct cli_range range; /* its flags */
     bool prev_kv, keys_only, count_only;
-    bool range_meant;       /* --range */
-    bool prev_kv_has_value; /* An argument looks like the value of a --prev-kv before it. */
-    bool range_has_value;   /* RANGE_END looks like the value of a --range before it. */
+    bool range_meant;             /* --range */
+    const struct word *before[2]; /* what precedes an unquoted KEY and RANGE_END, or NULL */
     int64_t limit;
     int64_t revision;
     int64_t lease;
@@ -406,15 +405,29 @@ static int sort_words(struct parser *p, Api__RequestOp__RequestCase kind,
                     return fail(p, "this could delete far too much", w->text);
                 }
             }
-            if (flags && !w->quoted && stray_words_is_boolean(w->text, o.count == 1)) {
-                o.prev_kv_has_value |= word_is(w - 1, "--prev-kv");
-                o.range_has_value |= o.count == 1 && word_is(w - 1, "--range");
+            if (flags && !w->quoted && o.count < 2) {
+                o.before[o.count] = w - 1;
             }
             o.arguments[o.count++] = w->text;
         }
     }
     *ret_words = o;
     return OK;
+}
+
+/* Whether an end of the range looks like the value of this switch, which stands before it. */
+static bool follows_switch(const struct op_words *o, uint32_t end, const char *name)
+{
+    return o->count == 2 && o->before[end] != NULL && word_is(o->before[end], name) &&
+           stray_words_is_boolean(o->arguments[end], o->arguments[1]);
+}
+
+static bool has_stray_value(const struct op_words *o)
+{
+    if (o->range_meant) {
+        return follows_switch(o, 1, "--range");
+    }
+    return follows_switch(o, 0, "--prev-kv") || follows_switch(o, 1, "--prev-kv");
 }
 
 static int parse_put(struct parser *p, const struct op_words *o, struct bytes line,
@@ -468,7 +481,7 @@ static int parse_op(struct parser *p, struct bytes line, void **ret_op)
         range->keys_only = o.keys_only;
         range->count_only = o.count_only;
         op->request_range = range;
-    } else if (o.range_has_value || (o.count == 2 && o.prev_kv_has_value && !o.range_meant)) {
+    } else if (has_stray_value(&o)) {
         return fail(p,
                     "a switch takes no value here, so the word after it would start or end a "
                     "range; leave it out, or for a range, put --range before KEY",
