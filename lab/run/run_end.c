@@ -84,8 +84,9 @@ static void check_totals(struct run *r)
     if (writes < s->writes_min) {
         run_miss(r, "writes", "R11", "%" PRIu64 " writes were answered", writes);
     }
-    if (s->leaders_max != 0 && r->leaders > s->leaders_max) {
-        run_miss(r, "leaders", "R11", "the cluster had %" PRIu64 " leaders", r->leaders);
+    uint64_t leaders = r->leaders - r->early_leaders;
+    if (s->leaders_max != 0 && leaders > s->leaders_max) {
+        run_miss(r, "leaders", "R11", "the cluster had %" PRIu64 " leaders", leaders);
     }
     if (s->settled_us != 0 && r->result->settle_us == 0) {
         run_miss(r, "settled", "R11", "the nodes never agreed");

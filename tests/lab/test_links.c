@@ -249,6 +249,43 @@ TEST(test_links_expectations_fail_only_if_they_are_missed)
     }
 }
 
+TEST(test_links_race_of_the_first_leaders_counts_as_one_leader)
+{
+    struct scenario s;
+    struct run_result r;
+    parse_raft("nodes 5\nclients 1 think 100ms\nexpect leaders 1", &s);
+    s.engine = engine_by_id(ENGINE_MULTIPAXOS);
+    s.seed = 0;
+    do {
+        s.seed++;
+        assert_true(s.seed < 200);
+        sim_execute(&s, NULL, &r);
+        assert_string_equal(r.text, "");
+    } while (r.counts[COUNT_LEADERS] == 1);
+    scenario_release(&s);
+}
+
+/* The clients only read, so the election causes the one sync that hangs. */
+static void run_hung_sync(uint32_t at_ms, struct run_result *ret_result)
+{
+    char lines[256];
+    (void) snprintf(lines, sizeof lines,
+                    "clients 9 timeout 20s\nmix get 1\nexpect answers from 200ms\n"
+                    "at %ums disk 1 slow 6s\nat %ums transfer follower",
+                    at_ms, at_ms + 10);
+    run_raft(lines, ret_result);
+}
+
+TEST(test_links_hung_sync_may_cost_an_answer_only_after_the_faults)
+{
+    struct run_result r;
+    run_hung_sync(2500, &r);
+    assert_string_equal(r.text, "");
+    assert_true(r.counts[COUNT_RETRIES] > 0);
+    run_hung_sync(300, &r);
+    assert_non_null(strstr(r.text, "ERR_DISK_HANGS"));
+}
+
 TEST(test_links_leaderless_renewals_bind_only_basic_paxos)
 {
     for (uint32_t i = 0; engine_at(i) != NULL; i++) {

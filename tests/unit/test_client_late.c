@@ -1,6 +1,6 @@
 /*
  * test_client_late.c - "Late nodes" of client.h, in virtual time: when a node is late, a call also
- * asks the next one, takes nothing back, and uses the first answer.
+ * asks the next one, and uses the first answer.
  */
 #include "base/mem.h"
 #include "tests/support/held_calls.h"

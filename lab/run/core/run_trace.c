@@ -34,6 +34,9 @@ static void take_leader(struct run *r, const struct trace_event *event)
     if (event->epoch > r->epoch) {
         r->epoch = event->epoch;
         r->leader = event->node;
+        if (r->applied == 0) {
+            r->early_leaders = r->leaders;
+        }
         r->leaders++;
     } else if (event->epoch == r->epoch && event->node != r->leader) {
         run_fail(r, "R1", "nodes %u and %u lead in epoch %" PRIu64, r->leader, event->node,
