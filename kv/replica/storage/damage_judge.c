@@ -78,7 +78,8 @@ static uint64_t wait_after(struct disk_finding f)
     return f.what == FOUND_FILE_LOST || is_suspicion(f) ? FILE_WAIT_US : 0;
 }
 
-static void mark_change(const struct context *ctx, struct disk_finding f, uint8_t from, uint8_t to)
+static void mark_change(const struct context *ctx, struct disk_finding f, enum trouble_kind from,
+                        enum trouble_kind to)
 {
     if (to == TROUBLE_UNREADABLE) {
         context_mark(ctx, MARK_DAMAGE_IN_DOUBT);
