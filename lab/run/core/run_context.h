@@ -73,7 +73,8 @@ struct run {
     uint64_t epoch;   /* the highest epoch that had a leader */
     uint32_t leader;  /* the node that led in that epoch */
     uint64_t leaders; /* how often a node became leader in a higher epoch */
-    uint64_t early_leaders; /* those of them that were replaced before any node applied an entry */
+    /* How many of those leaders were replaced before any node had applied an entry. */
+    uint64_t early_leaders;
 
     /* The workloads report to these modules. The context does not look into them. */
     struct history *history;
