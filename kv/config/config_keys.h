@@ -321,7 +321,8 @@
     N(storage, flush_ms, CONFIG_DURATION, 1, 60000, DEFAULT_FLUSH_MS, AT_START,                    \
       TO_US(replica.flush_us), "flush state changes to disk this long after the first one")        \
     N(storage, flush_operations, CONFIG_COUNT, 1, 1000000, DEFAULT_FLUSH_OPERATIONS, AT_START,     \
-      TO(replica.flush_operations), "flush state changes once there are this many")                \
+      TO(replica.flush_operations),                                                                \
+      "flush state changes once there are this many; a steady stream may gather 4 times as many")  \
     N(storage, flush_bytes, CONFIG_SIZE, 4 * CONFIG_KIB, CONFIG_GIB, DEFAULT_FLUSH_BYTES,          \
       AT_START, TO(replica.flush_bytes),                                                           \
       "flush state changes once they reach this size; a steady stream of writes may fill "         \

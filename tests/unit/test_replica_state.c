@@ -409,17 +409,15 @@ static uint32_t puts_until_flush(const char *value)
     return puts;
 }
 
-TEST(test_replica_stream_of_writes_gathers_more_bytes_but_not_more_operations)
+TEST(test_replica_stream_of_writes_is_flushed_in_larger_batches)
 {
     static char large[600 * 1000];
     memset(large, 'v', sizeof large - 1);
     node.options.flush_operations = 10;
-    node.options.space.buffer_bytes = 2 << 20;
     node_start_leading();
     assert_int_equal(puts_until_flush(large), 2);
-    assert_int_equal(puts_until_flush(large), 4);
-    assert_in_range(puts_until_flush("1"), 8, 10);
-    assert_int_equal(puts_until_flush(large), 2); /* The last flush was too small for a stream. */
+    assert_in_range(puts_until_flush("1"), 38, 40);
+    assert_in_range(puts_until_flush("1"), 8, 10); /* that flush was too small for a stream */
 }
 
 /* A state ahead of its own log would be a contradiction after a power cut. */

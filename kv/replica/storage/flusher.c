@@ -8,15 +8,21 @@ enum { OVERDUE_FACTOR = 4 }; /* times what makes a flush due, until applying pau
 
 /* A stream of writes is flushed in batches as large as the store's write buffers, because each
  * flush costs several syncs. Such a batch may take only a share of
- * limits.state_unwritten_bytes_max. It still ends at storage.flush_operations, because larger
- * batches of small puts delay the log's syncs, and save little. */
-enum { STREAM_FLUSH_BYTES = 1 << 20, STREAM_SHARE = 8 };
+ * limits.state_unwritten_bytes_max, and a few times storage.flush_operations. */
+enum { STREAM_FLUSH_BYTES = 1 << 20, STREAM_SHARE = 8, STREAM_OPERATIONS_FACTOR = 4 };
 
 /* Whether the last flush was large and recent. */
 static bool streams(const struct flusher *f)
 {
     return f->flushing_bytes >= STREAM_FLUSH_BYTES &&
            f->ctx->now_us < f->since_us + 2 * f->ctx->options.flush_us;
+}
+
+/* How many operations make a flush due. */
+static uint64_t operations_due(const struct flusher *f)
+{
+    const uint64_t usual = f->ctx->options.flush_operations;
+    return streams(f) ? STREAM_OPERATIONS_FACTOR * usual : usual;
 }
 
 /* How many bytes make a flush due. */
@@ -45,7 +51,7 @@ void flusher_release(struct flusher *f)
 bool flusher_is_due(const struct flusher *f)
 {
     const struct state_pending pending = state_pending(f->ctx->state);
-    return f->ctx->now_us >= f->due_us || pending.operations >= f->ctx->options.flush_operations ||
+    return f->ctx->now_us >= f->due_us || pending.operations >= operations_due(f) ||
            pending.bytes >= bytes_due(f);
 }
 
@@ -106,6 +112,6 @@ bool flusher_starves(const struct flusher *f)
     }
     const struct state_pending pending = state_pending(ctx->state);
     return (f->due_us != UINT64_MAX && ctx->now_us >= f->due_us + OVERDUE_FACTOR * o->flush_us) ||
-           pending.operations / OVERDUE_FACTOR >= o->flush_operations ||
+           pending.operations / OVERDUE_FACTOR >= operations_due(f) ||
            pending.bytes / OVERDUE_FACTOR >= bytes_due(f);
 }
