@@ -18,7 +18,7 @@
  * While an attempt of a write is without an answer, every failure of that write is `unknown`,
  * whatever another attempt is told.
  *
- * Late nodes. When a node is late, a call also asks the next one, takes nothing back, and uses the
+ * Late nodes. When a node is late, a call keeps its attempt open, asks the next one, and uses the
  * first answer. A node is late if it has not greeted a new connection within 250 ms, or has not
  * answered within attempt_ms. The call is sent only to a node that has greeted. Copies may share a
  * thin link, so a large message that is on course to arrive in time is not late until only

@@ -35,6 +35,16 @@ void availability_fault(struct availability *a, uint32_t node, const struct scen
     }
 }
 
+bool availability_in_last_sync(const struct availability *a, uint32_t node)
+{
+    const struct run *r = a->run;
+    if (r->phase != PHASE_SETTLE && r->phase != PHASE_READ_BACK) {
+        return false;
+    }
+    uint64_t sync_us = a->sync_us[node];
+    return sync_us > 0 && run_now(r) <= r->length_us + sync_us + run_elections(r, 1);
+}
+
 static bool works(const struct availability *a, uint32_t node, uint64_t now, uint64_t limit_us)
 {
     const struct run *r = a->run;

@@ -61,6 +61,10 @@ void availability_link_changes(struct availability *a, uint32_t from, uint32_t t
 void availability_fault(struct availability *a, uint32_t node, const struct scenario_step *step);
 void availability_update(struct availability *a);
 
+/* The end of the faults does not hasten a slow sync that has begun, so its node may refuse calls
+ * for a while. Returns whether the node is in that time, with one election timeout to spare. */
+bool availability_in_last_sync(const struct availability *a, uint32_t node);
+
 /* A client's call that needs a quorum begins, and any call ends at `node`. The call must already be
  * in the run's call log, where this notes whether its node can reach a majority. */
 void availability_call(struct availability *a, uint32_t client, struct awaited_call call);
