@@ -7,8 +7,9 @@
 
 #include "base/mem.h"
 #include "lab/check/waste.h"
+#include "lab/run/core/availability.h"
 #include "lab/run/measure.h"
-#include "lab/sim/sim.h"
+#include "lab/sim/sim_internal.h"
 #include "lab/sim/sim_link.h"
 #include "lab/support/entries.h"
 #include "tests/support/test.h"
@@ -284,6 +285,32 @@ TEST(test_links_hung_sync_may_cost_an_answer_only_after_the_faults)
     assert_true(r.counts[COUNT_RETRIES] > 0);
     run_hung_sync(300, &r);
     assert_non_null(strstr(r.text, "ERR_DISK_HANGS"));
+}
+
+/* Returns a bit for each node whose refusal would be excused at this time. */
+static uint32_t in_last_sync(struct sim *sim, uint64_t at_ms)
+{
+    uint32_t nodes = 0;
+    sim_run_until(sim, at_ms * MS);
+    for (uint32_t node = 1; node <= sim->scenario->nodes; node++) {
+        nodes |= availability_in_last_sync(sim->run->availability, node) ? 1U << node : 0;
+    }
+    return nodes;
+}
+
+TEST(test_links_excuse_of_a_slow_disk_ends_one_sync_and_one_timeout_after_the_faults)
+{
+    struct scenario s;
+    struct run_result r;
+    parse_raft(
+        "clients 9 timeout 20s\nmix put 1\nat 2500ms disk 1 slow 1s\nat 2500ms disk 2 slow 6s", &s);
+    struct sim *sim = sim_new(&s, NULL, &r);
+    assert_int_equal(in_last_sync(sim, 2900), 0);
+    assert_int_equal(in_last_sync(sim, 3100), 1U << 1 | 1U << 2);
+    assert_int_equal(in_last_sync(sim, 4400), 1U << 1 | 1U << 2);
+    assert_int_equal(in_last_sync(sim, 4600), 1U << 2);
+    sim_free(sim);
+    scenario_release(&s);
 }
 
 TEST(test_links_leaderless_renewals_bind_only_basic_paxos)

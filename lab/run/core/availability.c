@@ -42,7 +42,8 @@ bool availability_in_last_sync(const struct availability *a, uint32_t node)
         return false;
     }
     uint64_t sync_us = a->sync_us[node];
-    return sync_us > 0 && run_now(r) <= r->length_us + sync_us + run_elections(r, 1);
+    uint64_t spare_us = r->scenario->options[OPTION_ELECTION];
+    return sync_us > 0 && run_now(r) <= r->length_us + sync_us + spare_us;
 }
 
 static bool works(const struct availability *a, uint32_t node, uint64_t now, uint64_t limit_us)
