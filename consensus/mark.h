@@ -272,7 +272,9 @@
     /* A stuck node answers one, because it may hold the last copy. */                             \
     X(DAMAGE_RESCUE_READ, "damage_rescue_read", MARK_ANY)                                          \
     /* Fetches have made no progress for so long that it counts against the disk. */               \
-    X(DISK_READS_STALL, "disk_reads_stall", MARK_ANY)
+    X(DISK_READS_STALL, "disk_reads_stall", MARK_ANY)                                              \
+    /* A preferred voter does not get the lead, because its way to a quorum has become slow. */    \
+    X(PRIORITY_QUORUM_SLOW, "priority_quorum_slow", MARK_LEADERS)
 /* clang-format on */
 
 enum mark {

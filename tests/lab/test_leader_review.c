@@ -146,6 +146,59 @@ TEST(test_leader_review_preferred_node_returns_once_it_is_well)
     }
 }
 
+/* Of the links of nodes 1 and 2, only those to node 3 stay good. */
+#define LINK(when, ends, quality) when " link " ends " " quality "\n"
+#define ONLY_NODE_3_IS_NEAR(when, quality)                                                         \
+    "nodes 5\n" LINK(when, "1<->2", quality) LINK(when, "1<->4", quality)                          \
+        LINK(when, "1<->5", quality) LINK(when, "2<->4", quality) LINK(when, "2<->5", quality)
+#define FEW_CLIENTS "clients 5 rate 10 timeout 3s\n"
+
+TEST(test_leader_review_preferred_node_waits_while_its_quorum_is_slow)
+{
+    static const char lines[] =
+        FEW_CLIENTS "priorities 2 2 1 0 0\n" ONLY_NODE_3_IS_NEAR("at 4s", "delay 100ms for 50s");
+    for (size_t i = 0; i < ARRAY_SIZE(ENGINES); i++) {
+        const struct outcome o = simulate(ENGINES[i], 70, lines);
+        assert_in_range(o.changes, 2, 3); /* node 3 may get the lead through node 4 or 5 */
+        assert_true(o.changed_ms[o.changes - 2] < 10000);
+        assert_in_range(o.changed_ms[o.changes - 1], 50000, 55000);
+        assert_in_range(o.leader, 1, 2);
+    }
+}
+
+TEST(test_leader_review_preferred_node_returns_if_its_slow_quorum_is_no_reason_to_give_way)
+{
+    static const char *const cases[] = {
+        "priorities 2 0 1 0 0\n" ONLY_NODE_3_IS_NEAR("at 0", "delay 100ms"),
+        "priorities 2 0 1 0 0\n"
+        "option replace-slow-leader off\n" ONLY_NODE_3_IS_NEAR("at 4s", "delay 100ms"),
+        "priorities 1 0 0\n" EVERYWHERE("delay 100ms"),
+    };
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(cases); i++) {
+        char lines[512];
+        (void) snprintf(lines, sizeof lines, FEW_CLIENTS "%sat 10s pause 1 for 5s", cases[i / 2]);
+        const struct outcome o = simulate(ENGINES[i % 2], 40, lines);
+        assert_true(o.changes >= 2);
+        assert_int_equal(o.leader, 1);
+    }
+}
+
+/* Thin links are fast while they are idle, so each preferred node gets the lead on trial. */
+TEST(test_leader_review_preferred_nodes_that_fail_in_turn_get_no_longer_stays)
+{
+    static const char lines[] =
+        "clients 8 rate 10 value 16KiB timeout 5s\n"
+        "priorities 2 2 1 0 0\n" ONLY_NODE_3_IS_NEAR("at 4s", "rate 150000");
+    for (size_t i = 0; i < ARRAY_SIZE(ENGINES); i++) {
+        const struct outcome o = simulate(ENGINES[i], 70, lines);
+        assert_in_range(o.changes, 3, 12);
+        for (uint32_t k = 1; k < o.changes; k++) {
+            assert_true(o.changed_ms[k] - o.changed_ms[k - 1] < 12000);
+        }
+        assert_int_equal(o.leader, 3);
+    }
+}
+
 TEST(test_leader_review_backs_off_if_the_delay_follows_the_leader)
 {
     static const char lines[] = CLIENTS FROM_LEADER("delay 100ms") /* and then of each new one: */

@@ -67,6 +67,19 @@ static uint64_t quorum_us(const struct leader_review *r,
     return 0 - quorum_index(voters, speeds);
 }
 
+/* Returns the time by which this node is judged as a leader. It is unknown beside an older release,
+ * whose link is not measured and may be what makes this node fast. */
+static uint64_t judged_us(const struct leader_review *r)
+{
+    const struct members *ms = r->members;
+    for (const struct peer *peer = ms->peers; peer < ms->peers + ms->count; peer++) {
+        if (peer->vote != 0 && members_present(ms, peer) && !link_meter_knows(r->meter, peer)) {
+            return 0;
+        }
+    }
+    return quorum_us(r, either_way_us);
+}
+
 /* Connected majorities. */
 
 /* Drops the neighbor with the fewest links until all the rest hear each other. With more than five
@@ -95,6 +108,8 @@ static bool in_majority(const struct leader_review *r, uint64_t set)
 static void describe_self(struct leader_review *r, uint64_t neighbors)
 {
     const struct members *ms = r->members;
+    uint64_t own_us = judged_us(r);
+    r->own.slowed_us = much_slower(r, own_us, quorum_us(r, remembered_us)) ? own_us : 0;
     r->own.quorum_us = quorum_us(r, outward_us);
     r->own.tested_us = quorum_us(r, tested_us);
     r->own.neighbors = neighbors;
@@ -161,27 +176,16 @@ static uint32_t better_connected(struct leader_review *r, uint64_t candidates)
     return weigh(r, &r->evidence.cut_off_us, best != 0) > limit_us ? best : 0;
 }
 
-/* Whether an older release, whose link is not measured, may be what makes this leader fast. */
-static bool has_unmeasured_neighbor(const struct leader_review *r)
-{
-    const struct members *ms = r->members;
-    for (const struct peer *peer = ms->peers; peer < ms->peers + ms->count; peer++) {
-        if (peer->vote != 0 && members_present(ms, peer) && !link_meter_knows(r->meter, peer)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static uint32_t much_faster(struct leader_review *r, uint64_t candidates, struct review_peers peers)
 {
     const struct members *ms = r->members;
-    uint64_t own_us = has_unmeasured_neighbor(r) ? 0 : quorum_us(r, either_way_us);
-    uint64_t limit_us = SLOW_TIMEOUTS * r->ctx->options.consensus.election_us << 2 * r->own.moves;
+    uint64_t own_us = judged_us(r);
+    uint64_t first_limit_us = SLOW_TIMEOUTS * r->ctx->options.consensus.election_us;
+    uint64_t limit_us = first_limit_us << 2 * r->own.moves;
     /* The leader's pings may have waited behind this much payload, which a peer would get too. */
     uint64_t bytes = LINK_PADDING_BYTES + link_meter_load(r->meter, own_us);
     const struct peer *best = NULL;
-    if (!much_slower(r, own_us, quorum_us(r, remembered_us))) {
+    if (r->own.slowed_us == 0) {
         candidates &= ~peers.lesser;
     }
     if (r->busy_us > r->ctx->round_us / BUSY_PARTS) {
@@ -194,8 +198,10 @@ static uint32_t much_faster(struct leader_review *r, uint64_t candidates, struct
                          much_slower(r, own_us, report->quorum_us);
         bool faster = promising && report->tested_us != 0 &&
                       own_us / SLOW_FACTOR > report->tested_us * bytes / LINK_PADDING_BYTES;
+        /* A preferred leader gets no more time after each move, since its probation grows. */
+        uint64_t needed_us = (peer->vote & peers.lesser) != 0 ? first_limit_us : limit_us;
         r->own.surveys |= promising;
-        if (weigh(r, &r->evidence.slower_us[peer->slot], faster) > limit_us &&
+        if (weigh(r, &r->evidence.slower_us[peer->slot], faster) > needed_us &&
             (best == NULL || report->tested_us < link_to(r, best)->report.tested_us)) {
             best = peer;
         }
@@ -274,11 +280,21 @@ bool leader_review_approves(const struct leader_review *r, const struct peer *pe
     if (!link_meter_knows(r->meter, peer)) {
         return true;
     }
+    if (link->report.served < r->own.served) {
+        return false;
+    }
+    if (!r->ctx->options.replace_slow_leader) {
+        return true;
+    }
+    /* The link to this node may be the only one of the peer's that is still fast. */
+    if (much_slower(r, link->report.slowed_us, r->own.quorum_us)) {
+        context_mark(r->ctx, MARK_PRIORITY_QUORUM_SLOW);
+        return false;
+    }
     bool measured =
         link->wants_padding ? link->padded && link->report.padded != 0 : link->round_us != 0;
     bool slow = much_slower(r, either_way_us(link), u64_max(link->usual_us, r->own.quorum_us));
-    return link->report.served >= r->own.served &&
-           (!r->ctx->options.replace_slow_leader || (measured && !slow));
+    return measured && !slow;
 }
 
 void leader_review_reset(struct leader_review *r, const struct peer *peer)

@@ -9,7 +9,8 @@
  *
  * Load follows the leader. So a leader whose event loop is busy does not count as slow, and each
  * slow leader in a row gets four times as long as the last. A preferred leader may be far away on
- * purpose, so it must also be four times as slow as its peers have known it.
+ * purpose, so it must also be four times as slow as its peers have known it. It gets no extra time
+ * before it gives way to a lesser peer, because its probation (priority.h) spaces those moves.
  *
  * The module only judges. leadership.c says who could take over, and carries out the verdict.
  */

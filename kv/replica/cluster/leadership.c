@@ -139,8 +139,8 @@ static uint32_t best_above(const struct leadership *l, uint32_t rival_id)
     for (uint32_t i = 0; i < ms->voters.count && rival != NULL; i++) {
         const struct peer *peer = members_peer(ms, ms->voters.ids[i]);
         if (peer != NULL && status.match[i] >= l->priority.last_commit && members_ready(ms, peer) &&
-            leader_review_approves(l->review, peer) &&
             priority_outranks(&l->priority, &l->records[peer->slot], &l->records[rival->slot]) &&
+            leader_review_approves(l->review, peer) &&
             (best == NULL || l->records[peer->slot].priority > l->records[best->slot].priority)) {
             best = peer;
         }
