@@ -119,6 +119,37 @@ void swarm_changes(struct swarm *w)
     }
 }
 
+/* The links stay slow for long enough that the node gives way and passes its next probation. Among
+ * more than three nodes one link stays fast, so that its other end cannot feel the delay. */
+void swarm_slow_preferred(struct swarm *w)
+{
+    const struct scenario *s = w->s;
+    uint32_t order[SCENARIO_NODES_MAX];
+    swarm_domain(w, DOMAIN_PREFERRED);
+    swarm_shuffle(w, order);
+    uint32_t preferred = order[0];
+    for (uint32_t i = 1; i < s->nodes; i++) {
+        preferred = s->priorities[order[i]] > s->priorities[preferred] ? order[i] : preferred;
+    }
+    if (s->priorities[preferred] == 0 || swarm_is_calm(w) || !swarm_chance(w, 50)) {
+        return;
+    }
+    struct scenario_step step = {
+        .kind = STEP_QUALITY, .a = preferred, .both = true, .reorder = REORDER_OFF};
+    step.at_us = swarm_draw(w, w->begin_us, (w->begin_us + w->end_us) / 2);
+    step.for_us = swarm_draw(w, 20, 60) * w->election_us;
+    step.delay.min = step.delay.max = swarm_draw(w, w->election_us / 8, w->election_us / 3);
+    bool spare_one = s->nodes > 3;
+    for (uint32_t i = 0; i < s->nodes; i++) {
+        step.b = order[i];
+        if (step.b != preferred && spare_one) {
+            spare_one = false;
+        } else if (step.b != preferred) {
+            swarm_emit(w, step);
+        }
+    }
+}
+
 /* Most nodes get the new program. Around each raise, one may get the old one again (U1, U2). */
 void swarm_upgrades(struct swarm *w)
 {

@@ -48,6 +48,7 @@ enum swarm_domain {
     DOMAIN_MEMORY,
     DOMAIN_SPACE,
     DOMAIN_FILES,
+    DOMAIN_PREFERRED,
 };
 
 struct swarm {
@@ -95,6 +96,8 @@ void swarm_atlas(struct swarm *w);
 void swarm_beginning(struct swarm *w);
 /* Changes of the configuration; often none. Comes after the atlas. */
 void swarm_changes(struct swarm *w);
+/* Sometimes slows the node of the highest priority. Comes after the changes and the faults. */
+void swarm_slow_preferred(struct swarm *w);
 /* Changes of the members; often none. Comes after the atlas. */
 void swarm_members(struct swarm *w);
 /* Other programs, and raises of the format; seldom any. Comes after the users. */
