@@ -199,16 +199,29 @@ TEST(test_leader_review_preferred_nodes_that_fail_in_turn_get_no_longer_stays)
     }
 }
 
+#define DELAY_FOLLOWS_THE_LEADER                                                                   \
+    FROM_LEADER("delay 100ms") /* and then of each new one: */                                     \
+    "when leader changes from 4s times 30 heal\n"                                                  \
+    "when leader changes from 4s after 1ms times 30 link leader->follower1 delay 100ms\n"          \
+    "when leader changes from 4s after 1ms times 30 link leader->follower2 delay 100ms\n"
+
 TEST(test_leader_review_backs_off_if_the_delay_follows_the_leader)
 {
-    static const char lines[] = CLIENTS FROM_LEADER("delay 100ms") /* and then of each new one: */
-        "when leader changes from 4s times 9 heal\n"
-        "when leader changes from 4s after 1ms times 9 link leader->follower1 delay 100ms\n"
-        "when leader changes from 4s after 1ms times 9 link leader->follower2 delay 100ms\n";
+    static const char lines[] = CLIENTS DELAY_FOLLOWS_THE_LEADER;
     for (size_t i = 0; i < ARRAY_SIZE(ENGINES); i++) {
         const struct outcome o = simulate(ENGINES[i], 70, lines);
         assert_int_equal(o.changes, 2);
         assert_true(o.changed_ms[1] - o.changed_ms[0] > 20000);
+    }
+}
+
+TEST(test_leader_review_backs_off_across_hand_overs_for_priority)
+{
+    static const char lines[] = FEW_CLIENTS "priorities 2 1 0\n" DELAY_FOLLOWS_THE_LEADER;
+    for (size_t i = 0; i < ARRAY_SIZE(ENGINES); i++) {
+        const struct outcome o = simulate(ENGINES[i], 300, lines);
+        assert_in_range(o.changes, 3, 8);
+        assert_true(o.changed_ms[o.changes - 1] < 140000);
     }
 }
 

@@ -180,8 +180,7 @@ static uint32_t much_faster(struct leader_review *r, uint64_t candidates, struct
 {
     const struct members *ms = r->members;
     uint64_t own_us = judged_us(r);
-    uint64_t first_limit_us = SLOW_TIMEOUTS * r->ctx->options.consensus.election_us;
-    uint64_t limit_us = first_limit_us << 2 * r->own.moves;
+    uint64_t limit_us = SLOW_TIMEOUTS * r->ctx->options.consensus.election_us << 2 * r->own.moves;
     /* The leader's pings may have waited behind this much payload, which a peer would get too. */
     uint64_t bytes = LINK_PADDING_BYTES + link_meter_load(r->meter, own_us);
     const struct peer *best = NULL;
@@ -198,10 +197,8 @@ static uint32_t much_faster(struct leader_review *r, uint64_t candidates, struct
                          much_slower(r, own_us, report->quorum_us);
         bool faster = promising && report->tested_us != 0 &&
                       own_us / SLOW_FACTOR > report->tested_us * bytes / LINK_PADDING_BYTES;
-        /* A preferred leader gets no more time after each move, since its probation grows. */
-        uint64_t needed_us = (peer->vote & peers.lesser) != 0 ? first_limit_us : limit_us;
         r->own.surveys |= promising;
-        if (weigh(r, &r->evidence.slower_us[peer->slot], faster) > needed_us &&
+        if (weigh(r, &r->evidence.slower_us[peer->slot], faster) > limit_us &&
             (best == NULL || report->tested_us < link_to(r, best)->report.tested_us)) {
             best = peer;
         }
@@ -295,6 +292,15 @@ bool leader_review_approves(const struct leader_review *r, const struct peer *pe
         link->wants_padding ? link->padded && link->report.padded != 0 : link->round_us != 0;
     bool slow = much_slower(r, either_way_us(link), u64_max(link->usual_us, r->own.quorum_us));
     return measured && !slow;
+}
+
+/* This leader cannot wait out a long limit to show that the last move has helped, so the shortest
+ * one has to do. Otherwise, preferred nodes that are slow in turn would stay longer each time. */
+void leader_review_hand_over(struct leader_review *r)
+{
+    if (r->evidence.fast_us > SLOW_TIMEOUTS * r->ctx->options.consensus.election_us / 2) {
+        r->own.moves = 0;
+    }
 }
 
 void leader_review_reset(struct leader_review *r, const struct peer *peer)

@@ -9,8 +9,7 @@
  *
  * Load follows the leader. So a leader whose event loop is busy does not count as slow, and each
  * slow leader in a row gets four times as long as the last. A preferred leader may be far away on
- * purpose, so it must also be four times as slow as its peers have known it. It gets no extra time
- * before it gives way to a lesser peer, because its probation (priority.h) spaces those moves.
+ * purpose, so it must also be four times as slow as its peers have known it.
  *
  * The module only judges. leadership.c says who could take over, and carries out the verdict.
  */
@@ -60,6 +59,9 @@ void leader_review_hear(struct leader_review *r, const struct peer *peer);
 
 /* Whether this preferred peer may get the lead, because it would not have to give way again. */
 bool leader_review_approves(const struct leader_review *r, const struct peer *peer);
+
+/* This leader has begun to hand over to a voter of higher priority. */
+void leader_review_hand_over(struct leader_review *r);
 
 /* Makes the present speed of the link to this peer its usual one. */
 void leader_review_reset(struct leader_review *r, const struct peer *peer);

@@ -233,6 +233,7 @@ void leadership_tick(struct leadership *l, bool change_pending)
     }
     uint32_t to = best_above(l, ctx->self);
     if (to != 0 && leadership_hand_over(l, to)) {
+        leader_review_hand_over(l->review);
         l->priority.hand_overs++;
         l->priority.successor = to;
         l->priority.successor_match = match_of(l, to);
