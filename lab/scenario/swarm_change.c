@@ -119,8 +119,8 @@ void swarm_changes(struct swarm *w)
     }
 }
 
-/* The links stay slow for long enough that the node gives way and passes its next probation. Among
- * more than three nodes one link stays fast, so that its other end cannot feel the delay. */
+/* In some seeds, the links stay slow until the node has given way and passed its next probation.
+ * Among more than three nodes one link stays fast, so that its other end cannot feel the delay. */
 void swarm_slow_preferred(struct swarm *w)
 {
     const struct scenario *s = w->s;

@@ -294,8 +294,8 @@ bool leader_review_approves(const struct leader_review *r, const struct peer *pe
     return measured && !slow;
 }
 
-/* This leader cannot wait out a long limit to show that the last move has helped, so the shortest
- * one has to do. Otherwise, preferred nodes that are slow in turn would stay longer each time. */
+/* Priorities cut this leader's time short, so half of the shortest limit has to show that the last
+ * move has helped. Otherwise, preferred nodes that are slow in turn would stay longer each time. */
 void leader_review_hand_over(struct leader_review *r)
 {
     if (r->evidence.fast_us > SLOW_TIMEOUTS * r->ctx->options.consensus.election_us / 2) {

@@ -60,7 +60,9 @@ void leader_review_hear(struct leader_review *r, const struct peer *peer);
 /* Whether this preferred peer may get the lead, because it would not have to give way again. */
 bool leader_review_approves(const struct leader_review *r, const struct peer *peer);
 
-/* This leader has begun to hand over to a voter of higher priority. */
+/* This leader has begun to hand over to a voter of higher priority. If it has been fast for a
+ * while, that ends the row of slow leaders. The successor learns of it from this round's gossip,
+ * and keeps the longer limit if that comes late. */
 void leader_review_hand_over(struct leader_review *r);
 
 /* Makes the present speed of the link to this peer its usual one. */

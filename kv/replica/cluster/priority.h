@@ -6,8 +6,9 @@
  * depend on anything here. Only a working leader acts, by an ordinary hand-over.
  *
  * A peer must pass a probation first: it must have been fit without a break. The probation grows
- * each time that the peer loses the lead without having handed it over, or fails to take it. Every
- * node keeps this record of every peer, so a node that crashes cannot make the others forget it.
+ * each time that the peer loses the lead without having handed it over, or fails to take it, so
+ * that a crashing node does not keep causing elections. Every node keeps this record of every peer,
+ * so a node that crashes cannot make the others forget it.
  *
  * The module only computes. leadership.c brings the facts and carries out the decision.
  */
