@@ -420,6 +420,16 @@ TEST(test_replica_stream_of_writes_is_flushed_in_larger_batches)
     assert_in_range(puts_until_flush("1"), 8, 10); /* that flush was too small for a stream */
 }
 
+TEST(test_replica_stream_of_large_writes_gathers_more_bytes)
+{
+    static char large[600 * 1000];
+    memset(large, 'v', sizeof large - 1);
+    node.options.space.buffer_bytes = 2 << 20;
+    node_start_leading();
+    assert_int_equal(puts_until_flush(large), 2);
+    assert_int_equal(puts_until_flush(large), 4);
+}
+
 /* A state ahead of its own log would be a contradiction after a power cut. */
 TEST(test_replica_flush_waits_for_our_own_log)
 {
