@@ -129,7 +129,9 @@ void swarm_slow_preferred(struct swarm *w)
     swarm_shuffle(w, order);
     uint32_t preferred = order[0];
     for (uint32_t i = 1; i < s->nodes; i++) {
-        preferred = s->priorities[order[i]] > s->priorities[preferred] ? order[i] : preferred;
+        if (s->priorities[order[i]] > s->priorities[preferred]) {
+            preferred = order[i];
+        }
     }
     if (s->priorities[preferred] == 0 || swarm_is_calm(w) || !swarm_chance(w, 50)) {
         return;
@@ -139,12 +141,13 @@ void swarm_slow_preferred(struct swarm *w)
     step.at_us = swarm_draw(w, w->begin_us, (w->begin_us + w->end_us) / 2);
     step.for_us = swarm_draw(w, 20, 60) * w->election_us;
     step.delay.min = step.delay.max = swarm_draw(w, w->election_us / 8, w->election_us / 3);
-    bool spare_one = s->nodes > 3;
+    uint32_t spared = 0;
+    if (s->nodes > 3) {
+        spared = order[0] != preferred ? order[0] : order[1];
+    }
     for (uint32_t i = 0; i < s->nodes; i++) {
         step.b = order[i];
-        if (step.b != preferred && spare_one) {
-            spare_one = false;
-        } else if (step.b != preferred) {
+        if (step.b != preferred && step.b != spared) {
             swarm_emit(w, step);
         }
     }
