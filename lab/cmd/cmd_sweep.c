@@ -26,7 +26,7 @@ static const struct cmd_flag flags[] = {
     {"from", 0, FLAG_TEXT, "SEED", .help = "the first seed (1)"},
     CMD_NUMBER("seconds", 0, 1, 1u << 30, "start no more runs after this time"),
     CMD_NUMBER("jobs", 'j', 1, POOL_WORKERS_MAX, "parallel runs (one per core)"),
-    {"until-red", .help = "stop at the first red run"},
+    {"until-red", .help = "stop at the first red or void run"},
     CMD_NUMBER("run-limit", 0, 1, 86400,
                "stop a run after this many seconds, not counting waits for a CPU (" HELP_NUMBER(
                    POOL_LIMIT_S) ")"),
@@ -39,7 +39,7 @@ static const struct cmd_flag flags[] = {
              "--nodes, --mode or --beyond is given"},
     {"json", 0, FLAG_TEXT, "FILE", .help = "write the results as JSON"},
     {"counts", .help = "print all counters, and every code path that was reached"},
-    {"quiet", 'q', .help = "hide the progress bar, and print the table only if a run is red"},
+    {"quiet", 'q', .help = "hide the progress bar, and print the table only if a run fails"},
     {0},
 };
 
@@ -47,7 +47,7 @@ static const struct cmd_flag flags[] = {
 
 struct progress {
     struct bar bar;
-    char what[64];
+    char what[64 + REPORT_VERDICTS_MAX];
 };
 
 /* By runs or by time, whichever comes to its end first. */
@@ -59,14 +59,16 @@ static bool show_progress(void *ctx, const struct sweep *s)
     uint64_t runs = s->runs - s->resumed;
     uint64_t limit = o->time_us / 1000000;
     uint64_t seconds = u64_min((cmd_now_us() - s->start_us) / 1000000, limit);
+    char verdicts[REPORT_VERDICTS_MAX];
+    report_verdicts(s, verdicts);
     if (o->time_us != UINT64_MAX &&
         (o->seeds == UINT64_MAX ||
          (double) seconds * (double) jobs > (double) runs * (double) limit)) {
-        (void) snprintf(p->what, sizeof p->what, "sweep: %" PRIu64 " runs, %" PRIu64 " red, second",
-                        s->runs, s->red);
+        (void) snprintf(p->what, sizeof p->what, "sweep: %" PRIu64 " runs, %s, second", s->runs,
+                        verdicts);
         return bar_progress(&p->bar, seconds, limit);
     }
-    (void) snprintf(p->what, sizeof p->what, "sweep: %" PRIu64 " red", s->red);
+    (void) snprintf(p->what, sizeof p->what, "sweep: %s", verdicts);
     return bar_progress(&p->bar, runs, jobs);
 }
 
@@ -112,13 +114,15 @@ static int finish(const struct sweep *s, const struct cmd_args *args, struct buf
     bool quiet = cmd_given(args, "quiet");
     const char *json = cmd_text(args, "json");
     char real[REPORT_TIME_MAX];
-    if (!quiet || s->red > 0) {
+    char verdicts[REPORT_VERDICTS_MAX];
+    if (!quiet || sweep_not_green(s) > 0) {
         report_sweep(s, cmd_given(args, "counts"), stdout);
     }
     uint32_t unreached = reach_is_due(s, args) ? report_unreached(s, stdout) : 0;
     report_time(sweep_elapsed(s), real);
-    (void) printf("%s%" PRIu64 " runs, %" PRIu64 " red%s in %s\n", quiet ? "" : "\n", s->runs,
-                  s->red, unreached > 0 ? ", something never reached" : "", real);
+    report_verdicts(s, verdicts);
+    (void) printf("%s%" PRIu64 " runs, %s%s in %s\n", quiet ? "" : "\n", s->runs, verdicts,
+                  unreached > 0 ? ", something never reached" : "", real);
     if (s->interrupted) {
         (void) printf("interrupted%s%s\n",
                       s->options->resume == NULL ? "" : "; continue with --resume ",
@@ -127,7 +131,10 @@ static int finish(const struct sweep *s, const struct cmd_args *args, struct buf
     if (json != NULL && report_json(s, unreached, json) != OK) {
         return cmd_unwritten(error, json);
     }
-    return s->red > 0 || unreached > 0 ? CMD_RED : s->interrupted ? CMD_INTERRUPTED : CMD_GREEN;
+    if (sweep_not_green(s) > 0 || unreached > 0) {
+        return CMD_RED;
+    }
+    return s->interrupted ? CMD_INTERRUPTED : CMD_GREEN;
 }
 
 static int run(const struct cmd_args *args, struct buf *error)
@@ -158,14 +165,17 @@ const struct cmd cmd_sweep = {
         "Runs many seeds in parallel, each in its own process; a crash counts as red. At\n"
         "the end, it prints statistics and lists the red runs.\n"
         "\n"
+        "A run is void if the linearizability checker gave up on it. It fails the sweep,\n"
+        "too, and the JSON counts it under both \"red\" and \"void\".\n"
+        "\n"
         "A large sweep also fails if something never happened in any run: a rarely taken\n"
         "path, a disk fault that no write ever hit, or clients that never got an answer.\n",
     .notes = "  synod-sim sweep                                    300 seeds of each engine\n"
              "  synod-sim sweep --seconds 3600 --resume sweep.txt  an hour more each time\n"
              "  synod-sim sweep --engine raft --from 1000 --seeds 50 --nodes 5\n"
              "\n"
-             "Exit codes: 0 green; 1 a run was red or something was never reached; 2 usage\n"
-             "error or bad input; 130 interrupted before any run was red.\n",
+             "Exit codes: 0 green; 1 a run was red or void, or something was never reached; 2\n"
+             "usage error or bad input; 130 interrupted before any run was red or void.\n",
     .flags = {flags, cmd_swarm_flags},
     .run = run,
 };

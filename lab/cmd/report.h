@@ -34,8 +34,12 @@ void story_print_next(const struct cmd_target *target, FILE *out);
 enum { REPORT_TIME_MAX = 32 };
 void report_time(uint64_t us, char text[REPORT_TIME_MAX]);
 
-/* The table of a sweep, with everything that was counted if wanted, and its red runs, with the
- * command that reproduces each. */
+/* Writes "2 red", or "2 red, 1 void" if a run had no verdict. */
+enum { REPORT_VERDICTS_MAX = 56 };
+void report_verdicts(const struct sweep *s, char text[REPORT_VERDICTS_MAX]);
+
+/* The table of a sweep, with everything that was counted if wanted, and its red and void runs,
+ * with the command that reproduces each. */
 void report_sweep(const struct sweep *s, bool counts, FILE *out);
 
 /* Prints what was never reached, a line each, and returns how many things that were. */

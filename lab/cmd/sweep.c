@@ -28,7 +28,7 @@ struct sweep_slot {
 struct runner {
     struct sweep *sweep;
     struct sweep_slot *slots; /* shared with the runs */
-    bool red;                 /* a run was, which may not be added yet */
+    bool red;                 /* A run was red or void, even if it is not added yet. */
     uint64_t saved_us;
     int err;
     struct buf *error;
@@ -52,8 +52,10 @@ static void add_result(struct sweep *s, const struct sweep_slot *slot)
 {
     const struct run_result *r = &slot->result;
     uint64_t *t = s->totals[slot->job % s->options->engines_count];
+    const bool is_void = run_is_undecided(r);
     t[TOTAL_RUNS]++;
     t[TOTAL_RED] += r->red;
+    t[TOTAL_VOID] += is_void;
     t[TOTAL_VIRTUAL_US] += r->virtual_us;
     t[TOTAL_CPU_US] += slot->cpu_us;
     t[TOTAL_GAP_US] = u64_max(t[TOTAL_GAP_US], r->stall_us);
@@ -65,14 +67,16 @@ static void add_result(struct sweep *s, const struct sweep_slot *slot)
     for (uint32_t i = 0; i < MARKS; i++) {
         t[TOTAL_MARKS + i] += r->marks[i];
     }
-    if (r->red && s->red < SWEEP_REDS_MAX) {
-        struct sweep_red *red = &s->reds[s->red];
-        *red = (struct sweep_red) {.job = slot->job, .at_us = r->at_us};
+    if ((r->red || is_void) && sweep_not_green(s) < SWEEP_REDS_MAX) {
+        struct sweep_red *red = &s->reds[sweep_not_green(s)];
+        const char *text = is_void ? RUN_UNDECIDED_TEXT : r->text;
+        *red = (struct sweep_red) {.is_void = is_void, .job = slot->job, .at_us = r->at_us};
         memcpy(red->property, r->property, sizeof red->property);
         /* It becomes a line of a file. */
-        (void) snprintf(red->text, sizeof red->text, "%.*s", (int) strcspn(r->text, "\n"), r->text);
+        (void) snprintf(red->text, sizeof red->text, "%.*s", (int) strcspn(text, "\n"), text);
     }
     s->red += r->red;
+    s->voids += is_void;
     s->runs++;
 }
 
@@ -91,10 +95,6 @@ static void execute(void *ctx, uint64_t i, void *unused)
     swarm_scenario(sweep_engine(r->sweep, job), sweep_seed(r->sweep, job),
                    &r->sweep->options->swarm, &scenario);
     sim_execute(&scenario, NULL, result);
-    if (run_is_undecided(result)) {
-        result->red = true;
-        (void) snprintf(result->text, sizeof result->text, "%s", RUN_UNDECIDED_TEXT);
-    }
     scenario_release(&scenario);
 }
 
@@ -128,7 +128,7 @@ static void ended(void *ctx, const struct pool_end *end)
     slot->done = true;
     slot->job = s->resumed + end->job;
     slot->cpu_us = end->cpu_us;
-    r->red = r->red || slot->result.red;
+    r->red = r->red || slot->result.red || run_is_undecided(&slot->result);
     while ((slot = &r->slots[s->runs % AHEAD_MAX])->done) {
         slot->done = false;
         add_result(s, slot);
@@ -174,7 +174,7 @@ int sweep_run(struct sweep *s, const struct sweep_options *options, struct buf *
         return err;
     }
     s->resumed = s->runs;
-    r.red = s->red > 0;
+    r.red = sweep_not_green(s) > 0;
     r.saved_us = cmd_now_us();
     r.slots = pool_slots(AHEAD_MAX, sizeof *r.slots);
     if (r.slots == NULL) {

@@ -9,12 +9,13 @@
 #ifndef SYNOD_LAB_CMD_SWEEP_H
 #define SYNOD_LAB_CMD_SWEEP_H
 
+#include "base/mem.h"
 #include "lab/cmd/trial.h"
 #include "lab/scenario/swarm.h"
 
 enum {
     SWEEP_ENGINES_MAX = 8,
-    SWEEP_REDS_MAX = 10, /* kept with their text */
+    SWEEP_REDS_MAX = 10, /* This many red or void runs are kept with their text. */
 };
 
 struct sweep;
@@ -27,7 +28,7 @@ struct sweep_options {
     uint64_t time_us; /* of real time, then no new runs; UINT64_MAX: no limit */
     uint32_t jobs;    /* at a time */
     uint32_t run_limit_s;
-    bool until_red; /* no new runs after a red one */
+    bool until_red; /* no new runs after a red or void one */
     struct swarm_options swarm;
     const char *resume; /* file; NULL: none */
     char build[48];     /* of this program, for the file */
@@ -40,6 +41,7 @@ struct sweep_options {
 enum sweep_total {
     TOTAL_RUNS,
     TOTAL_RED,
+    TOTAL_VOID,
     TOTAL_VIRTUAL_US,
     TOTAL_CPU_US,
     TOTAL_GAP_US,    /* the longest run_result.stall_us */
@@ -50,7 +52,9 @@ enum sweep_total {
     TOTALS = TOTAL_MARKS + MARKS,
 };
 
+/* A run that has not passed. */
 struct sweep_red {
+    bool is_void; /* The checker gave up, so the run has no verdict. */
     uint64_t job;
     uint64_t at_us;
     char property[8];
@@ -64,6 +68,7 @@ struct sweep {
     uint64_t runs;                         /* jobs done, those of a resumed file included */
     uint64_t resumed;                      /* of these, done before */
     uint64_t red;
+    uint64_t voids;
     uint64_t start_us;
     uint64_t before_us; /* real time of the sweep before it was interrupted */
     bool interrupted;
@@ -77,6 +82,18 @@ static inline const struct engine_ops *sweep_engine(const struct sweep *s, uint6
 static inline uint64_t sweep_seed(const struct sweep *s, uint64_t job)
 {
     return s->options->from + job / s->options->engines_count;
+}
+
+/* Returns how many runs have not passed. Both red and void ones fail a sweep. */
+static inline uint64_t sweep_not_green(const struct sweep *s)
+{
+    return s->red + s->voids;
+}
+
+/* Returns how many of sweep.reds are filled. */
+static inline uint64_t sweep_kept(const struct sweep *s)
+{
+    return u64_min(sweep_not_green(s), SWEEP_REDS_MAX);
 }
 
 /* How many jobs there are; UINT64_MAX: no end. */

@@ -10,6 +10,7 @@
  *     elapsed 31415926             us of real time
  *     total 0 17 3                 engine of the options, enum sweep_total, value if it is not 0
  *     red 17 1500000 R6 text to the end of the line; property "-" for none
+ *     void 18 0 - text             a run without a verdict
  *     end
  */
 #include <errno.h>
@@ -54,10 +55,10 @@ static void write_state(const struct sweep *s, FILE *f)
             }
         }
     }
-    for (uint32_t i = 0; i < u64_min(s->red, SWEEP_REDS_MAX); i++) {
+    for (uint32_t i = 0; i < sweep_kept(s); i++) {
         const struct sweep_red *r = &s->reds[i];
-        (void) fprintf(f, "red %" PRIu64 " %" PRIu64 " %s %s\n", r->job, r->at_us,
-                       r->property[0] == '\0' ? "-" : r->property, r->text);
+        (void) fprintf(f, "%s %" PRIu64 " %" PRIu64 " %s %s\n", r->is_void ? "void" : "red", r->job,
+                       r->at_us, r->property[0] == '\0' ? "-" : r->property, r->text);
     }
     (void) fprintf(f, "end\n");
 }
@@ -90,11 +91,16 @@ int sweep_save(const struct sweep *s, struct buf *error)
 static bool read_red(struct sweep *s, uint32_t *reds, const char *line)
 {
     struct sweep_red *r = &s->reds[*reds];
+    char kind[8];
     int text = 0;
     if (*reds == SWEEP_REDS_MAX ||
-        sscanf(line, "red %" SCNu64 " %" SCNu64 " %7s %n", &r->job, &r->at_us, r->property,
-               &text) != 3 ||
+        sscanf(line, "%7s %" SCNu64 " %" SCNu64 " %7s %n", kind, &r->job, &r->at_us, r->property,
+               &text) != 4 ||
         text == 0) {
+        return false;
+    }
+    r->is_void = strcmp(kind, "void") == 0;
+    if (!r->is_void && strcmp(kind, "red") != 0) {
         return false;
     }
     if (strcmp(r->property, "-") == 0) {
@@ -117,6 +123,7 @@ static bool read_line(struct sweep *s, uint32_t *reds, const char *line)
         s->totals[e][i] = value;
         s->runs += i == TOTAL_RUNS ? value : 0;
         s->red += i == TOTAL_RED ? value : 0;
+        s->voids += i == TOTAL_VOID ? value : 0;
         return true;
     }
     return sscanf(line, "elapsed %" SCNu64, &s->before_us) == 1 || read_red(s, reds, line);
@@ -141,7 +148,7 @@ static int read_file(struct sweep *s, FILE *f, struct buf *error)
                                    path, line, head[number]);
         }
         if (strcmp(line, "end") == 0) {
-            return reds == u64_min(s->red, SWEEP_REDS_MAX)
+            return reds == sweep_kept(s)
                        ? OK
                        : cmd_wrong(error,
                                    "%s: red runs are missing; remove the file to start again",
