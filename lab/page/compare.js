@@ -85,16 +85,16 @@ function answerParts(data) {
     const notes = (answer.notes ?? []).map(text => ({kind: "text", text}));
     const standard = answer.tails ? answer.costs : answer.summary;
     const advice = answer.advice?.split(/(?<=\.) /) ?? verdicts.map(match => match.about);
-    const items = standard ? [answer.throughput, ...advice, answer.passed].filter(Boolean)
+    const items = standard ? [...advice, answer.passed, answer.throughput].filter(Boolean)
                            : [answer.safety, ...advice];
     const plots = seriesParts(data);
     const [first] = data.scripts;
     const course = plots.length === 0 && scriptCharts(data, first)[0];
     const picture = answer.picture ? pictureOf(answer.picture)
         : course && {...course, title: `Throughput in "${first.name}"`};
-    return [(!standard || verdict[1] !== "good") && badge, ...plots, answer.summary,
-            picture && {...picture, height: OPENING_HEIGHT},
-            {kind: "list", items}, answer.costs && {...answer.costs, title: "What one call costs"},
+    return [(!standard || verdict[1] !== "good") && badge, {kind: "list", items},
+            ...plots, answer.summary, picture && {...picture, height: OPENING_HEIGHT},
+            answer.costs && {...answer.costs, title: "What one call costs"},
             answer.tails, answer.extensions && {kind: "text", text: answer.extensions},
             loadsChart(answer.loads, "", simulated),
             loadsChart(answer.narrow_loads, " on links of 10 Mbit/s", simulated),

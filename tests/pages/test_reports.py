@@ -55,7 +55,8 @@ TABLES = """return [...document.querySelectorAll('figure.table')].map(figure =>
     [...figure.querySelectorAll('tbody tr')]
         .map(row => [...row.cells].map(cell => cell.textContent.replaceAll('\\u00a0', ' '))));"""
 
-# Where the first chart ends, in heights of the screen.
+# Where the first table and the first chart end, in heights of the screen.
+TABLE_END = "return document.querySelector('figure.table').getBoundingClientRect().bottom / innerHeight;"
 CHART_END = "return document.querySelector('.chart svg').getBoundingClientRect().bottom / innerHeight;"
 
 
@@ -111,7 +112,7 @@ def test_compare_opens_with_which_engine_wins():
     crashes = sorted(["crash", "pause"], key=lambda name: -longest[name])
     for page in views(path("compare.html")):
         assert page.js("return [...document.querySelectorAll('main li, figure')].map(e => e.className);") \
-            == ["table", "chart", "", "", "", "table", "chart", "table"]
+            == ["", "", "", "table", "chart", "table", "chart", "table"]
         assert page.text("figcaption span") == data["answer"]["summary"]["title"]
         tables = [data["answer"]["summary"], data["answer"]["tails"]]
         assert "too few trials" not in page.text() and "at least 6 trials" in page.text("#differences")
@@ -145,14 +146,15 @@ def test_compare_opens_with_the_picture_and_keeps_formulas_out_of_csv():
             == "'=a,'=a (value)\r\n'-1+1,-2\r\n"
 
 
-def test_the_standard_comparison_opens_with_its_table():
+def test_the_standard_comparison_opens_with_its_verdict():
     expect(sim("compare", "--situations", "-e", "raft", "--trials", 1, "-o", path("standard")), GREEN)
     data = load("standard")
     for page in views(path("standard.html")):
-        assert page.js("return document.querySelector('main li, figure, .badge').className;") == "table"
+        assert page.js("return document.querySelector('main').firstChild.className;") == "sentences"
+        assert page.text("main li") == data["answer"]["advice"].split(". ")[0] + "."
         tables = [data["answer"][name] for name in ("summary", "costs", "tails")]
         assert page.js(TABLES)[:3] == [[[cell["text"] for cell in row] for row in t["rows"]] for t in tables]
-        assert page.phone or page.js(CHART_END) <= 1
+        assert page.phone or page.js(TABLE_END) <= 1
         assert check(page, data)[0]["marks"] == [[2e6, 5e6, "Leader is cut off"]]
 
 
