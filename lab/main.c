@@ -32,30 +32,56 @@ static const struct cmd cmd_completion = {
     .run = run_completion,
 };
 
-static const struct cmd *const commands[] = {&cmd_run,     &cmd_sweep,   &cmd_shrink, &cmd_check,
-                                             &cmd_show,    &cmd_play,    &cmd_frames, &cmd_break,
-                                             &cmd_hunt,    &cmd_explore, &cmd_bench,  &cmd_compare,
-                                             &cmd_figures, &cmd_page,    &cmd_verify, &cmd_suite,
-                                             &cmd_completion};
+#define GROUP_COMPARE "Compare Paxos and Raft"
+#define GROUP_LEARN "See how the protocols work"
+#define GROUP_CHECK "Check Synod or etcd on real processes"
+#define GROUP_DEVELOP "For developers of engines and of the simulator"
+#define GROUP_SHELL "For your shell"
+
+/* The overview lists the commands in this order. */
+static const struct {
+    const char *group;
+    const struct cmd *cmd;
+} commands[] = {
+    {GROUP_COMPARE, &cmd_compare},
+    {GROUP_COMPARE, &cmd_figures},
+    {GROUP_COMPARE, &cmd_page},
+    {GROUP_LEARN, &cmd_play},
+    {GROUP_LEARN, &cmd_break},
+    {GROUP_LEARN, &cmd_run},
+    {GROUP_LEARN, &cmd_show},
+    {GROUP_CHECK, &cmd_verify},
+    {GROUP_CHECK, &cmd_suite},
+    {GROUP_CHECK, &cmd_check},
+    {GROUP_DEVELOP, &cmd_sweep},
+    {GROUP_DEVELOP, &cmd_shrink},
+    {GROUP_DEVELOP, &cmd_explore},
+    {GROUP_DEVELOP, &cmd_hunt},
+    {GROUP_DEVELOP, &cmd_frames},
+    {GROUP_DEVELOP, &cmd_bench},
+    {GROUP_SHELL, &cmd_completion},
+};
+
+/* These are all that a newcomer needs. */
+#define FIRST_COMMANDS                                                                             \
+    "  synod-sim compare --situations      compare the engines, on one screen\n"                   \
+    "  synod-sim compare isolate-leader    compare them under one fault\n"                         \
+    "  synod-sim compare --list            list the built-in faults\n"                             \
+    "  synod-sim play crash-leader         replay a fault on every engine\n"
 
 static struct cmd_view views[ARRAY_SIZE(commands)];
 static const struct cli_command *listed[ARRAY_SIZE(commands) + 1];
 
 static const struct cli_program sim = {
     .name = "synod-sim",
-    .summary =
-        "runs real nodes on a simulated network with simulated disks and clocks, injects "
-        "faults, checks every property after every event, and reproduces a run from its seed",
+    .summary = "compares Paxos and Raft under the same faults, in a simulator or on real "
+               "processes, and checks every run for lost writes and stale reads",
     .commands = listed,
     .name_width = 11,
-    .first_steps = "  synod-sim run raft:42                      run one seed and show the result\n"
-                   "  synod-sim sweep --engine all --seeds 300   run many and list the failures\n"
-                   "  synod-sim show raft:42 --html run.html     draw a run as a diagram\n"
-                   "  synod-sim play crash-leader                replay a fault on every engine\n"
-                   "  synod-sim compare isolate-leader           compare engines under one fault\n"
-                   "  synod-sim verify --endpoints HOST:PORT     check a running cluster\n"
-                   "  synod-sim --version                        print the version\n"
-                   "  synod-sim --man | man -l -                 read the manual page\n",
+    .first_steps =
+        FIRST_COMMANDS "  synod-sim run raft:42               run the faults that a seed draws\n"
+                       "  synod-sim --version                 print the version\n"
+                       "  synod-sim --man | man -l -          read the manual page\n",
     .exit_codes = "Exit codes: 0 green (passed); 1 red (failed); 2 usage error, bad input or\n"
                   "unwritable output; 3 no verdict; 130 interrupted.\n",
 };
@@ -167,7 +193,7 @@ static int unknown_command(const char *word)
     const char *names[ARRAY_SIZE(commands)];
 
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
-        names[i] = commands[i]->name;
+        names[i] = commands[i].cmd->name;
     }
     const char *meant = suggest(word, names, ARRAY_SIZE(commands));
     if (meant != NULL) {
@@ -182,8 +208,8 @@ static int unknown_command(const char *word)
 static int run_command(int argc, char **argv)
 {
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
-        if (strcmp(argv[0], commands[i]->name) == 0) {
-            return cmd_main(commands[i], argc, argv);
+        if (strcmp(argv[0], commands[i].cmd->name) == 0) {
+            return cmd_main(commands[i].cmd, argc, argv);
         }
     }
     return unknown_command(argv[0]);
@@ -194,11 +220,13 @@ static int dispatch(int argc, char **argv)
     struct buf out;
     buf_init(&out, SIZE_MAX / 2);
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
-        cmd_view_init(&views[i], commands[i]);
+        cmd_view_init(&views[i], commands[i].cmd, commands[i].group);
         listed[i] = &views[i].command;
     }
     if (argc < 2) {
-        (void) fputs("synod-sim: no command given; see synod-sim --help\n", stderr);
+        (void) fputs("synod-sim: no command given; start with one of these:\n\n" FIRST_COMMANDS
+                     "  synod-sim --help                    list all commands\n",
+                     stderr);
         return CMD_USAGE;
     }
     if (strcmp(argv[1], "help") == 0 && argc > 2) {

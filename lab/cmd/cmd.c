@@ -183,11 +183,11 @@ static int parse_value(const struct cmd_flag *f, struct cli_value *v, struct buf
     return OK;
 }
 
-void cmd_view_init(struct cmd_view *v, const struct cmd *c)
+void cmd_view_init(struct cmd_view *v, const struct cmd *c, const char *group)
 {
     const struct cmd_flag *const tables[] = {c->flags[0], c->flags[1], c->flags[2], help_flag};
     v->command = (struct cli_command) {
-        .group = "Commands",
+        .group = group,
         .name = c->name,
         CLI_WORDS(c->usage, 0, c->words_max, c->words == WORD_TEXT ? WORD_FILE : c->words),
         .summary = c->about,
@@ -257,7 +257,7 @@ int cmd_main(const struct cmd *command, int argc, char **argv)
     struct cmd_args args;
     struct buf error;
     buf_init(&error, ERROR_MAX);
-    cmd_view_init(&view, command);
+    cmd_view_init(&view, command, NULL);
     int result = parse(&view, argc, argv, &args, &error);
     if (result == OK && cmd_given(&args, "help")) {
         struct buf help;

@@ -76,7 +76,8 @@ struct cmd_view {
     struct cli_flag flags[CLI_FLAGS_MAX];
     const struct cmd_flag *rows[CLI_FLAGS_MAX]; /* the origin of each flag */
 };
-void cmd_view_init(struct cmd_view *v, const struct cmd *c);
+/* `group` is the heading under which the overview lists the command. */
+void cmd_view_init(struct cmd_view *v, const struct cmd *c, const char *group);
 
 /* Writes the text to stdout and releases it. A help text is folded to fit a terminal. */
 void cmd_print_take(struct buf *text, bool is_help);

@@ -218,6 +218,13 @@ static void announce(const struct compare_options *o)
 {
     uint64_t runs = 0;
     double seconds = 0;
+    if (!o->named && !o->brief) {
+        (void) fprintf(stderr,
+                       "This runs all %u built-in fault scripts, which takes a long time.\n"
+                       "For a short comparison on one screen, press Ctrl-C and run:\n"
+                       "  %s compare --situations%s\n",
+                       o->scripts_count, cmd_program(), o->run.real ? " --real" : "");
+    }
     for (uint32_t i = 0; i < o->scripts_count; i++) {
         double length = (double) o->scripts[i].scenario.length_us / 1e6;
         uint32_t count = (o->engines_count - announce_skips(o, &o->scripts[i])) * o->run.trials;
@@ -388,7 +395,8 @@ const struct cmd cmd_compare = {
         "as HTML, JSON and CSV. SCRIPT is a file or a name from --list; by default, all\n"
         "built-in scripts are run, and only a summary is printed. A script with a list,\n"
         "such as `nodes {3,5,7}`, is a series: the page plots a point for each value.\n",
-    .notes = "  synod-sim compare isolate-leader --trials 200\n"
+    .notes = "  synod-sim compare --situations\n"
+             "  synod-sim compare isolate-leader --trials 200\n"
              "  synod-sim compare by-election-timeout\n"
              "  synod-sim compare --real crash-leader isolate-leader\n"
              "\n"

@@ -3,6 +3,7 @@
 hangs, Ctrl-C, resuming, shrinking, pictures."""
 
 import contextlib
+import itertools
 import json
 import os
 import re
@@ -71,8 +72,32 @@ def test_help_and_version():
     assert "\n  sweep " in overview
 
 
+def test_without_a_command_a_newcomer_sees_a_few():
+    result = sim()
+    assert (result.returncode, result.stdout) == (USAGE, "")
+    commands = re.findall(r"^  synod-sim (.*?)  ", result.stderr, re.M)
+    assert commands[0] == "compare --situations" and commands[-1] == "--help" and len(commands) <= 6, result.stderr
+
+
+def test_help_leads_with_the_comparison():
+    _, _, first_steps, comparison, *groups = sim("--help").stdout.split("\n\n")
+    assert first_steps.splitlines()[1].startswith("  synod-sim compare --situations")
+    assert comparison.splitlines()[1].startswith("  compare ")
+    [tools] = [group for group in groups if group.startswith("For developers")]
+    assert {"sweep", "shrink", "bench"} <= set(re.findall(r"^  (\w+)", tools, re.M))
+
+
+@pytest.mark.parametrize("words, advised", [([], True), (["--situations"], False), (["crash-leader"], False)])
+def test_only_a_bare_compare_names_the_short_comparison(words, advised):
+    command = [SIM, "compare", *words, "--no-output", "--jobs", "1", "--trials", "100"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as p:
+        said = "".join(itertools.takewhile(lambda line: not re.fullmatch(r"\d+ runs\n", line), p.stderr))
+        p.send_signal(signal.SIGINT)
+        p.communicate(timeout=300)
+    assert bool(re.search(r"(?s)all \d+ built-in fault scripts.* compare --situations\n", said)) == advised, said
+
+
 def test_wrong_usage_is_one_line():
-    expect(sim(), USAGE, "^$", "no command")
     expect(sim("swep"), USAGE, "^$", 'did you mean "sweep"')
     expect(sim("run"), USAGE, "^$", "SEED like raft:42")
     expect(sim("run", "--seed", "5"), USAGE, "^$", "the seed also needs --engine ENGINE")
