@@ -96,7 +96,7 @@ void pool_end_text(const struct pool_end *end, char *text, size_t size)
         const int number = WTERMSIG(end->status);
         char name[24];
         (void) snprintf(name, sizeof name, "signal %d", number);
-#ifdef __GLIBC__
+#if defined __GLIBC__ && __GLIBC_MINOR__ >= 32 /* RHEL 8 has glibc 2.28. */
         if (sigabbrev_np(number) != NULL) {
             (void) snprintf(name, sizeof name, "SIG%s", sigabbrev_np(number));
         }

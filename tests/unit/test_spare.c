@@ -27,7 +27,8 @@ TEST(test_spare_kept_block_is_large_enough_and_zeroed)
     spare_free(NULL);
 }
 
-#ifdef __GLIBC__ /* The malloc of musl has no statistics. */
+/* The malloc of musl has no statistics, and mallinfo2 came with glibc 2.33. */
+#if defined __GLIBC__ && __GLIBC_MINOR__ >= 33
 TEST(test_spare_keeps_blocks_up_to_its_limit)
 {
     enum { SIZE = 1000, COUNT = 10 * SPARE_KEPT_BYTES / SIZE };

@@ -674,7 +674,8 @@ ssize_t hook_write(int fd, const void *data, size_t size)
     char link[32];
     char path[TEMPDIR_PATH_MAX] = "";
     (void) snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    if (!hooked || gettid() == getpid() || readlink(link, path, sizeof path - 1) < 0) {
+    const bool main_thread = syscall(SYS_gettid) == getpid(); /* glibc 2.28 has no gettid(). */
+    if (!hooked || main_thread || readlink(link, path, sizeof path - 1) < 0) {
         return syscall(SYS_write, fd, data, size);
     }
     if (manifest_writes < 0) {
