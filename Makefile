@@ -146,6 +146,7 @@ help:
 	@echo 'make test-kubelets      run the Kubernetes guide under real kubelets; needs root and cgroup v1'
 	@echo 'make test-new-debian    run the commands of the README in a clean Debian testing; needs root or sudo'
 	@echo 'make test-new-libraries run only the quick tests in that system'
+	@echo 'make test-without-root  run the commands of the README as a user without root, with conda-forge; needs root or sudo'
 	@echo 'make asan-test          run the C, simulator, process and fuzz tests under ASan and UBSan'
 	@echo 'make asan-quick         run the part of those that CI runs: unit tests, the fuzz corpus and some real nodes'
 	@echo 'make tsan-test          run the multithreaded tests under ThreadSanitizer'

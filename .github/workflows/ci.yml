@@ -22,7 +22,7 @@ jobs:
           ${{ fromJSON((github.event_name == 'workflow_dispatch' || github.event_name == 'schedule') &&
           '["fresh-seeds", "fresh-search", "memory-mix", "fuzz", "mutants",
           "plain-mutants", "check-doc-figures", "built-in-scripts", "tsan-test", "test-release",
-          "test-kubelets", "test-new-debian", "portability"]' || '["ci"]') }}
+          "test-kubelets", "test-new-debian", "test-without-root", "portability"]' || '["ci"]') }}
     # The packages and instruction counts are those of Debian 12. The tests create namespaces, mounts and loop
     # devices, and need an init process that reaps orphans.
     container:

@@ -2,6 +2,7 @@
 """scripts/install-deps on systems whose package manager, pkg-config and id are stand-ins."""
 
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -13,22 +14,43 @@ from synod_cluster import ROOT
 
 pytestmark = pytest.mark.needs("cc")
 
-TOOLS = "cc make cmp awk bash patch timeout xargs flock env grep sed paste sort head readlink"
+TOOLS = "cc make cmp awk bash patch timeout xargs flock env grep sed paste sort head readlink true"
 INSTALL = {
     "apt-get": ("apt-get install --no-install-recommends", "libuv1-dev"),
     "dnf": ("dnf install", "libuv-devel"),
     "apk": ("apk add", "libuv-dev"),
     "pacman": ("pacman -Syu --needed", "libuv"),
 }
+# How each package manager is asked for its version of libuv, and how it answers.
+OFFERS = {
+    "apt-get": ("policy libuv1-dev", "libuv1-dev:\\n  Installed: (none)\\n  Candidate: 2:%s-1ubuntu2.1"),
+    "dnf": ("-q repoquery *libuv-devel", "%s"),
+    "apk": ("search *libuv-dev", "libuv-dev-%s-r0"),
+    "pacman": ("-Si libuv", "Name            : libuv\\nVersion         : %s-1"),
+}
+REFUSING_SUDO = {"sudo": 'echo "ran sudo $*"; exit 1'}
 
 
-def install_deps(manager, *arguments, user=0, present=None, offered="1.51.0"):
-    """Runs the script where libuv has the version `present`, and the package manager brings `offered`."""
+def install_deps(manager, *arguments, user=0, present=None, offered="1.51.0", tells=True, programs=None, conda=False):
+    """Runs the script where libuv has the version `present`, and the package manager brings `offered`.
+
+    The manager `tells` that version beforehand, or does so only after an "update". `programs` are further stand-ins.
+    """
     with tempfile.TemporaryDirectory() as folder:
-        libuv = Path(folder, "libuv")
+        libuv, lists = Path(folder, "libuv"), Path(folder, "lists")
         if present:
             libuv.write_text(present + "\n")
+        if offered and tells is True:
+            lists.touch()
+        question, answer = OFFERS.get(manager, ("none", ""))
+        tell = f'[ -e {lists} ] && printf "{answer}\\n" {offered}'
+        update = f": >{lists}" if tells == "update" else "false"
         install = f"echo {offered} >{libuv}" if offered else "false"
+        manager_script = f"""case "$*" in
+            {question.replace(" ", "?")}) {tell} ;;
+            update*) {update} ;;
+            *libuv*) echo "ran {manager} $*"; {install} ;;
+        esac"""
         scripts = {
             "id": f"echo {user}",
             "python3": "echo 3.13",
@@ -36,7 +58,9 @@ def install_deps(manager, *arguments, user=0, present=None, offered="1.51.0"):
             "pytest": "",
             "pkg-config": f'[ "$2" != libuv ] || exec sed "" {libuv}; echo 99',
             "cc": f'exec env PATH="{os.environ["PATH"]}" cc "$@"',
-            manager: f'case "$*" in *libuv*) echo "ran {manager} $*"; {install}; esac',
+            "apt-cache": manager_script,
+            manager: manager_script,
+            **(programs or {}),
         }
         for name, text in scripts.items():
             Path(folder, name).write_text(f"#!/bin/sh\n{text}\n")
@@ -45,7 +69,7 @@ def install_deps(manager, *arguments, user=0, present=None, offered="1.51.0"):
             Path(folder, name).symlink_to(shutil.which(name))
         done = subprocess.run(
             [f"{ROOT}/scripts/install-deps", *arguments],
-            env={"PATH": folder},
+            env={"PATH": folder, "CONDA_PREFIX": folder if conda else "/opt/conda"},
             capture_output=True,
             text=True,
             check=False,
@@ -53,28 +77,106 @@ def install_deps(manager, *arguments, user=0, present=None, offered="1.51.0"):
     return done.returncode, done.stdout + done.stderr
 
 
-def test_each_manager_installs_its_own_name_of_a_missing_library():
-    for manager, (_, package) in INSTALL.items():
-        code, output = install_deps(manager)
-        ran = [line.split() for line in output.splitlines() if line.startswith("ran ")]
-        assert code == 0 and [(words[1], words[-1]) for words in ran] == [(manager, package)], output
+def make_plan(*words):
+    return subprocess.check_output(["make", "-n", *words], cwd=ROOT, env={"PATH": os.environ["PATH"]}, text=True)
 
 
-def test_the_command_is_printed_where_it_cannot_run_or_fails():
-    for manager, (command, package) in INSTALL.items():
-        for code, output in (install_deps(manager, user=1000), install_deps(manager, offered=None)):
-            assert code == 1 and output.endswith(f"; as root, run: {command} {package}\n"), output
+def programs_run(output):
+    return [line.split()[1] for line in output.splitlines() if line.startswith("ran ")]
+
+
+def refusal(result, conda="conda"):
+    """Checks that the script has failed and shown the way without root, and returns its output."""
+    code, output = result
+    assert code == 1 and "docs/guide/install.md" in output, output
+    manual = Path(ROOT, "docs/guide/install.md").read_text()
+    for words in "env create -f scripts/environment.yaml", "activate synod":
+        assert f"\n    {conda} {words} " in output, output
+        assert f"\nconda {words} " in manual
+    return output
+
+
+@pytest.mark.parametrize("manager", INSTALL)
+@pytest.mark.parametrize("tells", [True, False])
+def test_each_manager_installs_its_own_name_of_a_missing_library(manager, tells):
+    code, output = install_deps(manager, tells=tells)
+    ran = [line.split() for line in output.splitlines() if line.startswith("ran ")]
+    assert code == 0 and [(words[1], words[-1]) for words in ran] == [(manager, INSTALL[manager][1])], output
+
+
+@pytest.mark.parametrize("manager", INSTALL)
+@pytest.mark.parametrize(
+    "system",
+    [{"user": 1000}, {"user": 1000, "programs": REFUSING_SUDO}, {"offered": None}],
+    ids=["no sudo", "sudo refuses", "no network or no such package"],
+)
+def test_the_commands_are_printed_where_installing_is_impossible(manager, system):
+    output = refusal(install_deps(manager, **system))
+    assert f"run as root:\n    {' '.join(INSTALL[manager])}\n" in output, output
+    assert ("EPEL and CRB" in output) == (manager == "dnf"), output
+
+
+def test_the_commands_name_the_conda_that_is_there():
+    refusal(install_deps("apt-get", user=1000, programs={"micromamba": ""}), conda="micromamba")
 
 
 def test_an_unknown_system_is_told_what_it_lacks():
-    code, output = install_deps("zypper")
-    assert code == 1 and output.endswith("install by hand, with headers: libuv\n"), output
+    assert "by hand, with their headers: libuv\n" in refusal(install_deps("zypper"))
     assert install_deps("zypper", present="1.100.0")[0] == 0
 
 
+def test_the_check_of_a_build_shows_both_ways():
+    assert "missing: libuv; run: make deps\n" in refusal(install_deps("apt-get", "--check"))
+
+
+def test_a_package_that_does_not_help_is_reported():
+    assert "still missing after the installation: libuv\n" in refusal(install_deps("apk", programs={"apk": ""}))
+
+
 def test_an_old_version_is_refused_before_and_after_installing():
-    for code, output in (install_deps("dnf", present="1.9.1"), install_deps("dnf", offered="1.9.1")):
-        assert code == 1 and "libuv is 1.9.1, and Synod needs 1.43 or later" in output, output
+    for result in install_deps("dnf", present="1.9.1"), install_deps("dnf", offered="1.9.1", tells=False):
+        assert "libuv is 1.9.1, and Synod needs 1.43 or later" in refusal(result)
+
+
+@pytest.mark.parametrize(
+    ("manager", "system"),
+    [*((name, {"user": 1000, "programs": REFUSING_SUDO}) for name in INSTALL), ("apt-get", {"tells": "update"})],
+)
+def test_an_old_offer_is_refused_before_sudo_or_an_installation(manager, system):
+    output = refusal(install_deps(manager, offered="1.9.1", **system))
+    assert f"{manager} offers {INSTALL[manager][1]} 1.9.1, and Synod needs 1.43 or later" in output, output
+    assert not programs_run(output) and "as root" not in output, output
+
+
+def test_an_old_offer_of_nghttp2_is_installed_because_it_may_have_the_fixes():
+    programs = {
+        "cc": f'case "$*" in *nghttp2*) exit 1; esac; exec env PATH="{os.environ["PATH"]}" cc "$@"',
+        "pkg-config": '[ "$2" != libnghttp2 ] && echo 99',
+        "apt-cache": "echo '  Candidate: 1.52.0-1'",
+        "apt-get": 'echo "ran apt-get $*"',
+    }
+    _, output = install_deps("apt-get", "--only", "bash", programs=programs)
+    assert re.search("^ran apt-get install .* libnghttp2-dev$", output, re.M), output
+
+
+@pytest.mark.parametrize(("present", "expected_code"), [(None, 1), ("1.51.0", 0)])
+def test_a_user_whom_sudo_refuses_is_asked_once_and_never_under_conda(present, expected_code):
+    for conda, expected in (False, ["sudo"]), (True, []):
+        code, output = install_deps("apt-get", user=1000, present=present, programs=REFUSING_SUDO, conda=conda)
+        assert (code, programs_run(output)) == (expected_code, expected), output
+
+
+def test_a_user_whom_sudo_accepts_gets_the_packages():
+    code, output = install_deps("apt-get", user=1000, programs={"sudo": 'exec "$@"'})
+    assert (code, programs_run(output)) == (0, ["apt-get"]), output
+
+
+def test_a_chosen_test_installs_nothing_if_its_requirements_are_there():
+    plan = make_plan("test-deps", "T=map")
+    script, *arguments = plan.split()
+    assert script == "scripts/install-deps"
+    result = install_deps("apt-get", *arguments, user=1000, present="1.51.0", programs=REFUSING_SUDO)
+    assert result == (0, "deps: all packages are installed\n")
 
 
 def test_the_command_for_optional_packages_is_printed_without_root():
@@ -101,3 +203,12 @@ def test_flags_of_a_packager_do_not_spoil_the_probes():
     assert done.returncode == 0, done
     done = check_with("-mno-such-option")
     assert done.returncode != 0 and "-mno-such-option" in done.stderr, done
+
+
+@pytest.mark.needs("ld.gold")
+def test_the_tests_use_gold_only_if_it_accepts_the_flags_of_the_compiler(tmp_path):
+    def plan(compiler):
+        return make_plan(f"CC={compiler}", f"OUT={tmp_path}", f"{tmp_path}/tests/unit/test_map")
+
+    assert "-fuse-ld=gold" in plan("cc")
+    assert "-fuse-ld=gold" not in plan("cc -Wl,-disable-new-dtags")  # as conda-forge's compiler passes it

@@ -51,6 +51,27 @@ def test_a_skipped_part_blocks_nothing_and_is_no_pass(tree: Path, capsys) -> Non
     assert check(tree) == (0, [])
 
 
+@pytest.mark.parametrize(
+    ("program", "script", "code", "said"),
+    [
+        ("unshare", "false", 0, "skipped, because hiding the system's headers needs root"),
+        ("setpriv", "false", 0, "skipped, because the user nobody cannot enter"),
+        ("micromamba", "false", 0, "skipped, because conda-forge cannot be reached"),
+        ("micromamba", '[ "$1" != env ]', 1, "conda-forge cannot provide scripts/environment.yaml"),
+    ],
+)
+def test_the_check_without_root_is_skipped_unless_its_list_is_wrong(tree, program, script, code, said):
+    files = ["scripts/without-root", "scripts/environment.yaml"]
+    subprocess.run(["cp", "--parents", *files, tree], cwd=ROOT, check=True)
+    for name, text in {"id": "echo 0", "unshare": "", "setpriv": "", "micromamba": "false", program: script}.items():
+        (tree / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tree / name).chmod(0o755)
+    env = {"PATH": f"{tree}:{os.environ['PATH']}", "TMPDIR": str(tree)}
+    done = subprocess.run([tree / files[0]], env=env, capture_output=True, text=True, check=False)
+    assert done.returncode == code and said in done.stdout + done.stderr, done
+    assert not list(tree.glob("synod-without-root.*"))
+
+
 @pytest.mark.parametrize("change", ["echo x >a.c", "rm a.c", "touch new.c", "echo x >local.mk"])
 def test_all_parts_run_again_after_a_change(tree: Path, change: str) -> None:
     assert check(tree) == (0, ["one", "two"])
