@@ -204,6 +204,7 @@ static void arrive(struct sim *sim, struct node *n, const struct greeting *g)
     }
     if (g->answer && err == OK && !g->refused) {
         peer->dialled = CONNECTION_UP;
+        sim_network_resume(sim, n);
     } else if (g->answer) {
         redial_later(sim, n, peer);
     } else if (peer != NULL || (from->applies && from->life == g->life)) {

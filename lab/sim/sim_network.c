@@ -127,13 +127,21 @@ static void report_at(struct sim *sim, const struct node *n, uint32_t peer, uint
                                  .life = n->life});
 }
 
-/* Plans the report of a loss, if the link is usable again. */
+/* Whether the peer has answered this node's hello. */
+static bool is_connected(struct node *n, const struct node *peer)
+{
+    const struct sim_peer *known = sim_greet_peer(n, peer->id);
+    return n->replica != NULL && peer->replica != NULL && known != NULL &&
+           known->dialled == CONNECTION_UP;
+}
+
+/* Plans the report of a loss, if the link is usable again. As in transport_link.c, that takes the
+ * peer's hello. What a node repeated before it would be addressed to an earlier incarnation. */
 static void plan_report(struct sim *sim, uint32_t from, uint32_t to)
 {
     struct link *link = &sim->links[from][to];
     struct node *n = &sim->nodes[from];
-    if (link->lost && !link->state.cut && n->replica != NULL && sim->nodes[to].replica != NULL &&
-        sim_greet_peer(n, sim->nodes[to].id) != NULL &&
+    if (link->lost && !link->state.cut && is_connected(n, &sim->nodes[to]) &&
         2 * link_backlog(link, LANE_BULK, sim->now_us) <= n->queue_max) {
         report_at(sim, n, to, sim->now_us);
         if (link->broken) { /* the receiver sees the first frame of a new connection */

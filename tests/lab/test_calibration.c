@@ -452,6 +452,19 @@ TEST(test_calibration_clients_at_the_leader_pay_one_round_trip)
     }
 }
 
+/* A leader that asked before the hellos would ask the follower's earlier incarnation, and get no
+ * answer. The follower's clients would then wait for the `resend` timer. */
+TEST(test_calibration_restarted_follower_waits_for_no_timer)
+{
+    version = 3;
+    for (unsigned i = 0; i < 6; i++) {
+        play(ENGINES[1 + i % 2], 3,
+             "length 4s warm-up 3s\nclients 100 keys 99 rate 300 timeout 2s\nmix put 1 get 1\n"
+             "at 2s crash follower for 1s");
+        expect_between(MEASURE_LATENCY_MAX, 0, 50);
+    }
+}
+
 TEST(test_calibration_puts_in_the_fault_leave_out_the_rest)
 {
     static const char *const ends[] = {" for 1s", "\nat 3s heal"};
