@@ -452,6 +452,20 @@ TEST(test_calibration_clients_at_the_leader_pay_one_round_trip)
     }
 }
 
+/* The first calls come before the nodes have bootstrapped, which takes longer on slow links. */
+TEST(test_calibration_clients_at_the_stand_in_cause_no_duels)
+{
+    static const unsigned delays_ms[] = {1, 10, 200};
+    for (unsigned i = 0; i < ARRAY_SIZE(delays_ms); i++) {
+        play("paxos", 3,
+             "length 8s warm-up 5s\nnetwork delay %ums\nmix put 1\n"
+             "clients 12 keys 99 think 0..20ms timeout 5s sticky leader",
+             delays_ms[i]);
+        expect_between(MEASURE_ROUNDS, 1.5, 2.1);
+        expect_between(MEASURE_PUT_P99, 4 * delays_ms[i], 8 * delays_ms[i] + 20);
+    }
+}
+
 /* A leader that asked before the hellos would ask the follower's earlier incarnation, and get no
  * answer. The follower's clients would then wait for the `resend` timer. */
 TEST(test_calibration_restarted_follower_waits_for_no_timer)
