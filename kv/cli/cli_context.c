@@ -156,6 +156,16 @@ const char *cli_getenv(const struct cli *cli, const char *name)
     return resolver_variable(cli->env->variables, name);
 }
 
+bool cli_flag_is_set(const struct cli *cli, const struct cli_args *args, const char *name)
+{
+    for (uint32_t i = 0; i < cli->command->flags_count; i++) {
+        if (strcmp(cli->command->flags[i].name, name) == 0) {
+            return args->values[i].set;
+        }
+    }
+    return false;
+}
+
 void cli_flush(struct cli *cli)
 {
     if (cli->columns > 0) {

@@ -135,6 +135,9 @@ void cli_prompt(const char *what);
 /* Returns a variable of the environment, or NULL if it is missing or empty. */
 const char *cli_getenv(const struct cli *cli, const char *name);
 
+/* Whether the command has an own flag of this name, and the user has set it. */
+bool cli_flag_is_set(const struct cli *cli, const struct cli_args *args, const char *name);
+
 /* Writes the buffer to stdout. On a terminal, it escapes control characters. */
 void cli_flush(struct cli *cli);
 
@@ -238,6 +241,12 @@ void cli_aim(struct cli *cli);
 
 /* What to do about one of etcd's error texts, behind "; ". Else "". */
 const char *cli_advice(struct cli *cli, const char *text);
+
+#define CLI_START_THE_NODES "start the nodes, or specify another with --endpoints"
+
+/* Returns what to do if no node responds. That is `usual`, unless the command has gone to the
+ * default endpoint although the local cluster has other addresses. */
+const char *cli_unreachable_advice(struct cli *cli, const char *usual);
 
 /* Says why cli_decode gave NULL, and gives the exit code. */
 int cli_fail_result(struct cli *cli, const struct client_result *result);

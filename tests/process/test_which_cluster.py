@@ -55,6 +55,31 @@ def test_flags_and_printed_commands_choose_between_two_clusters(sh: Shell) -> No
     assert not (sh.home / "a b/cluster.faults").exists()
 
 
+def test_a_client_says_that_it_bypasses_the_cluster_of_its_directory(sh: Shell) -> None:
+    note = "this goes to 127.0.0.1:2379, not to the cluster in ./synod-data"
+    sh("mkdir synod-data; echo 'limits: {quota_bytes: 1GiB}' >synod-data/cluster.yaml")
+    said = sh("synod put k v", UNREACHABLE)
+    assert "start a cluster" in said and note not in said
+
+    sh("synod cluster up -d -n 1 -e paxos --base-port 4000")
+    for command in "put k v", "why", "top":
+        said = sh(f"synod {command}", UNREACHABLE)
+        assert "start" not in said and "add '--dir synod-data'" in said.split(note)[1].split("\n", 1)[1]
+    assert "--dir" not in sh("synod put k v --endpoints 127.0.0.1:1", UNREACHABLE)
+
+    sh("mkdir first; cd first; synod cluster up -d -n 1")
+    assert note in sh("synod put k v --timeout 1m 2>&1 >/dev/null")
+    assert sh("cd first; synod get k --raw --timeout 1m") == "v"
+    assert note in sh("synod get k --endpoints n1 --timeout 1m")
+    said = sh("synod cluster engine")
+    assert note in said and "runs raft" in said
+    assert "runs paxos" in sh(printed(said))
+    for chosen in "synod --dir synod-data", "synod --endpoints localhost:2379", "SYNOD_ENDPOINTS=127.0.0.1:2379 synod":
+        assert sh(f"{chosen} put k w --timeout 1m") == "OK\n"
+    assert sh("cd first; sed -i s/:2379/:5000/ synod-data/cluster.yaml; synod get k --raw --timeout 1m") == "w"
+    assert note not in sh("synod cluster down; synod snapshot save file --data-dir synod-data/n1")
+
+
 def test_another_directory_finds_the_cluster_that_get_reaches(sh: Shell) -> None:
     sh("synod cluster up -d -e paxos --dir one; synod cluster cut 'n2<->n3' --dir one")
     sh("synod cluster up -d", PORT_IN_USE)

@@ -4,6 +4,7 @@
 #include "kv/cli/cluster/resolver.h"
 
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -72,8 +73,36 @@ const char *resolver_reached(struct arena *a, char *const *variables)
     return local_nodes_owner(a, endpoints, count);
 }
 
-/* Points out variables that seem to choose a cluster, although the command goes to the default. */
-static void note_ignored_variables(const struct resolver *r)
+const char *resolver_bypassed(struct arena *a, char *const *variables)
+{
+    const char *named = resolver_variable(variables, CLUSTER_DIR_VARIABLE);
+    const char *dir = named != NULL ? named : CLUSTER_DIR_DEFAULT;
+    struct config *config = NULL;
+    if (local_nodes_list_default(a, dir) ||
+        config_load(text_in(a, "%s/cluster.yaml", dir), &config, NULL) != OK) {
+        return NULL;
+    }
+    config_free(config);
+    /* After an edit of the file, the nodes keep their old addresses until they restart. */
+    const char *owner = local_nodes_owner(a, (const char *const[]) {ENDPOINT_DEFAULT}, 1);
+    char real[PATH_MAX];
+    if (owner != NULL && realpath(dir, real) != NULL && strcmp(real, owner) == 0) {
+        return NULL;
+    }
+    return dir;
+}
+
+static void note_bypassed(const struct resolver *r, const char *name, const char *dir)
+{
+    (void) fprintf(stderr,
+                   "%s: note: this goes to " ENDPOINT_DEFAULT ", not to the cluster in %s; for "
+                   "that one, %s--dir %s'\n",
+                   r->who, name, r->retyped ? text_in(r->arena, "run '%s ", r->retyped) : "add '",
+                   shell_word(dir).text);
+}
+
+/* Points out what seems to choose a cluster, although the command goes to the default. */
+static void note_ignored_choices(const struct resolver *r)
 {
     if (resolver_variable(r->variables, "ETCDCTL_ENDPOINTS") != NULL) {
         (void) fprintf(stderr,
@@ -83,11 +112,9 @@ static void note_ignored_variables(const struct resolver *r)
     }
     const char *dir = resolver_variable(r->variables, CLUSTER_DIR_VARIABLE);
     if (dir != NULL && !local_nodes_list_default(r->arena, dir)) {
-        (void) fprintf(stderr,
-                       "%s: note: this goes to " ENDPOINT_DEFAULT ", not to the cluster in "
-                       "$" CLUSTER_DIR_VARIABLE "; for that one, %s--dir %s'\n",
-                       r->who, r->retyped ? text_in(r->arena, "run '%s ", r->retyped) : "add '",
-                       shell_word(dir).text);
+        note_bypassed(r, "$" CLUSTER_DIR_VARIABLE, dir);
+    } else if (dir == NULL && resolver_bypassed(r->arena, r->variables) != NULL) {
+        note_bypassed(r, "./" CLUSTER_DIR_DEFAULT, CLUSTER_DIR_DEFAULT);
     }
 }
 
@@ -193,8 +220,8 @@ int resolver_find(const struct resolver *r, const char *endpoints[CLIENT_ENDPOIN
     for (uint32_t i = 0; r->endpoints != NULL && i < *count; i++) {
         name = strpbrk(endpoints[i], ":/") == NULL ? endpoints[i] : name;
     }
-    if (exported == NULL && (list == NULL || name != NULL)) {
-        note_ignored_variables(r);
+    if (!r->offline && exported == NULL && (list == NULL || name != NULL)) {
+        note_ignored_choices(r);
     }
     if (name != NULL) {
         const char *dir = resolver_reached(r->arena, r->variables);

@@ -29,6 +29,7 @@ struct resolver {
     struct tls_files tls;
     bool no_failover;  /* The default endpoint stands for its node alone. */
     bool running_only; /* The caller needs every endpoint to respond. */
+    bool offline;      /* The command will ask no endpoint, so it needs no note about them. */
 };
 
 /* Returns a variable of the environment, or NULL if it is missing or empty. */
@@ -44,5 +45,9 @@ MUST_USE int resolver_find(const struct resolver *r, const char *endpoints[CLIEN
 
 /* Returns the directory of the local cluster that a client reaches without flags, or NULL. */
 const char *resolver_reached(struct arena *a, char *const *variables);
+
+/* Returns the directory that `cluster up` uses without --dir, if that has a cluster to which the
+ * default endpoint does not lead. Otherwise it returns NULL. The cluster may be stopped. */
+const char *resolver_bypassed(struct arena *a, char *const *variables);
 
 #endif
