@@ -2,18 +2,21 @@
 """Follows the rescue procedure of docs/guide/disks.md on real damage, with the commands of that page."""
 
 import contextlib
+import json
+import os
 import shutil
 from pathlib import Path
 
 import pytest
 
 from console import NETWORK, blocks, machine, runner
-from fault_table import fill, held, strike, write
+from fault_table import b64, fill, held, strike, write
 from synod_cluster import OK, Cluster, synod, wait_for
 
 pytestmark = pytest.mark.needs("jq")
 
 BACK_UP, WAIT, COPY, GET, DUMP, IMPORT = blocks("docs/guide/disks.md")
+(COPY_AGAIN,) = blocks("docs/guide/disks.md", "sh")
 FLIP_VALUE = "flip <a-7> state/*.val"
 
 
@@ -121,10 +124,10 @@ def test_a_backup_succeeds_without_the_damaged_key():
         assert held(c[1]) == keys
 
 
-@pytest.mark.parametrize("source", ["node", "copy"])
+@pytest.mark.parametrize("source", ["node", "directory", "copy"])
 def test_saved_keys_update_an_older_backup(source):
     with cluster(1) as (c, run):
-        keys, _ = fill(c, large=source == "copy")
+        keys, _ = fill(c, large=source != "node")
         run("""\
 you$ synod snapshot save old.snap && synod put b-leased x --ttl 1h
 you$ synod put b-deleted x && synod del b-deleted
@@ -136,7 +139,20 @@ you$ synod put b-deleted x && synod del b-deleted
             run(GET)
         else:
             damage(c, FLIP_VALUE, 1)
-            run(failing(COPY) + DUMP)
+            run(failing(COPY))
+            # That is what cp leaves of a table with a bad sector.
+            tables = [path.relative_to(c[1].data_dir) for path in c[1].files("state/*/*.ldb")]
+            assert tables
+            for table in tables:
+                os.truncate(Path(c.dir, "you/copy", table), 512)
+        if source == "directory":
+            c.kill()
+            run(DUMP)
+        elif source == "copy":
+            run("".join("you$ " + COPY_AGAIN.replace("FILE", str(table)) for table in tables))
+            run(DUMP.replace("./synod", "copy"))
+        saved = {kv["key"] for kv in json.loads(Path(c.dir, "you/keys.json").read_text())["kvs"]}
+        assert saved >= {b64(key) for key in keys if key != "a-7"}
         restore(c, "old.snap")
         run(IMPORT)
         assert held(c[1]) == keys | later
