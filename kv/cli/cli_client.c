@@ -336,7 +336,7 @@ int cli_call(struct cli *cli, const char *path, bool write, const struct Protobu
         .write = write,
         .request = request,
         .answer = answer,
-        .if_unknown = "the cluster may have applied it, or may still do so",
+        .if_unknown = CLI_MAY_BE_APPLIED,
     };
     struct ProtobufCMessage *message = NULL;
     int code = cli_ask(cli, &question, &message);

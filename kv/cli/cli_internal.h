@@ -185,6 +185,8 @@ struct client_options cli_client_options(const struct cli *cli);
 /* Makes cli->client. Gives CLI_OK or says what is wrong and gives the exit code. */
 int cli_connect(struct cli *cli);
 
+#define CLI_MAY_BE_APPLIED "the cluster may have applied it, or may still do so"
+
 struct cli_question {
     const char *path;
     bool write;
