@@ -1,6 +1,6 @@
 /*
  * sim_healing.c - checks when a running node gives up its log or its state, against what has really
- * happened to the disks. The times are those that docs/guide/disks.md promises.
+ * happened to the disks. The times are those that docs/internals/disk-trouble.md lists.
  */
 #include <inttypes.h>
 
