@@ -110,6 +110,29 @@ static void put_pos(const struct observer *o, struct buf *text, struct log_pos p
     }
 }
 
+/* A caller passes a position of zero both when its sentence is complete, and when the position that
+ * should complete it is zero, as on an empty disk. Returns the words that the sentence lacks. */
+static const char *words_for_zero(const struct observer *o, const char *what)
+{
+    static const struct {
+        const char *last_word;
+        const char *raft;
+        const char *paxos;
+    } endings[] = {
+        {" has", " nothing", " nothing"},   {" synced", " nothing", " nothing"},
+        {" only", " term 0", " ballot 0"},  {" is", " term 0", " ballot 0"},
+        {" to", " index 0", " index 0"},    {" at", " index 0", " index 0"},
+        {" after", " index 0", " index 0"}, {" beyond", " index 0", " index 0"},
+    };
+    const char *last_word = strrchr(what, ' ');
+    for (size_t i = 0; i < ARRAY_SIZE(endings) && last_word != NULL; i++) {
+        if (strcmp(last_word, endings[i].last_word) == 0) {
+            return is_raft(o) ? endings[i].raft : endings[i].paxos;
+        }
+    }
+    return "";
+}
+
 bool observer_fail(struct observer *o, const char *property, const struct obs_node *n,
                    struct log_pos where, const char *what, struct log_pos other)
 {
@@ -125,7 +148,11 @@ bool observer_fail(struct observer *o, const char *property, const struct obs_no
         put_pos(o, &text, where);
     }
     ERR_IGNORE(buf_printf(&text, " %s", what));
-    put_pos(o, &text, other);
+    if (other.index != 0 || other.epoch != 0) {
+        put_pos(o, &text, other);
+    } else {
+        ERR_IGNORE(buf_printf(&text, "%s", words_for_zero(o, what)));
+    }
     ERR_IGNORE(buf_append(&text, "", 1));
     o->options.fail(o->options.ctx, property, (const char *) text.data);
     buf_release(&text);

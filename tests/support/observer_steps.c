@@ -538,6 +538,21 @@ static void do_steps(struct run *r, const char *steps)
     free(copy);
 }
 
+static void expect_whole_sentence(const struct run *r)
+{
+    static const char *const open_words[] = {
+        " after", " at", " beyond", " from", " has",    " in",
+        " is",    " of", " only",   " to",   " synced", " under",
+    };
+    const char *last_word = strrchr(r->text, ' ');
+    assert_non_null(last_word);
+    for (size_t i = 0; i < ARRAY_SIZE(open_words); i++) {
+        if (strcmp(last_word, open_words[i]) == 0 || strchr(last_word, ':') != NULL) {
+            fail_msg("%s: the sentence breaks off: %s", r->c->name, r->text);
+        }
+    }
+}
+
 void observer_case_run(const struct observer_case *c)
 {
     struct run r = {.c = c};
@@ -558,6 +573,7 @@ void observer_case_run(const struct observer_case *c)
         if (strcmp(r.property, c->property) != 0) {
             fail_msg("%s: expected %s, got `%s` %s", c->name, c->property, r.property, r.text);
         }
+        expect_whole_sentence(&r);
     }
     for (uint32_t node = 1; node < NODES_MAX; node++) {
         drop_pending(&r, node);
