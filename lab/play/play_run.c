@@ -13,7 +13,8 @@
 #include "lab/play/play_internal.h"
 
 struct guard {
-    struct play *play;
+    void (*failed)(void *ctx, const char *text);
+    void *ctx;
     jmp_buf back;
 };
 
@@ -21,22 +22,47 @@ static void on_fatal(enum diag_level level, const char *text, void *ctx)
 {
     struct guard *guard = ctx;
     (void) level; /* the engines log nothing else */
-    play_halt(guard->play, text);
+    guard->failed(guard->ctx, text);
     longjmp(guard->back, 1);
+}
+
+void play_guard(void (*body)(void *ctx), void (*failed)(void *ctx, const char *text), void *ctx)
+{
+    struct guard guard = {.failed = failed, .ctx = ctx};
+    diag_set_json(true); /* so diag_fatal uses the sink */
+    diag_set_sink(on_fatal, &guard);
+    if (setjmp(guard.back) == 0) {
+        body(ctx);
+    }
+    diag_set_sink(NULL, NULL);
+    diag_set_json(false);
+}
+
+struct line_call {
+    struct play *play;
+    struct bytes line;
+    uint32_t number;
+    struct buf *error;
+    int err;
+};
+
+static void call_line(void *ctx)
+{
+    struct line_call *call = ctx;
+    call->err = play_line(call->play, call->line, call->number, call->error);
+}
+
+static void halt_line(void *ctx, const char *text)
+{
+    const struct line_call *call = ctx;
+    play_halt(call->play, text);
 }
 
 int play_run_line(struct play *p, struct bytes line, uint32_t number, struct buf *error)
 {
-    struct guard guard = {.play = p};
-    volatile int err = OK;
-    diag_set_json(true); /* so diag_fatal uses the sink */
-    diag_set_sink(on_fatal, &guard);
-    if (setjmp(guard.back) == 0) {
-        err = play_line(p, line, number, error);
-    }
-    diag_set_sink(NULL, NULL);
-    diag_set_json(false);
-    return err;
+    struct line_call call = {p, line, number, error, OK};
+    play_guard(call_line, halt_line, &call);
+    return call.err;
 }
 
 bool play_next_line(struct bytes *script, struct bytes *ret_line)

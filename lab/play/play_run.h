@@ -7,8 +7,11 @@
 
 #include "lab/play/play.h"
 
-/* play_line, but a failed ASSERT only halts the session, as in a browser; some memory may be lost
- * then. Takes over the sink of base/diag.h. For programs with one thread. */
+/* Calls body(ctx). If an ASSERT fails in it, this calls failed(ctx, text) and returns; some memory
+ * may be lost then. Takes over the sink of base/diag.h. For programs with one thread. */
+void play_guard(void (*body)(void *ctx), void (*failed)(void *ctx, const char *text), void *ctx);
+
+/* play_line under play_guard: a failed ASSERT only halts the session, as in a browser. */
 MUST_USE int play_run_line(struct play *p, struct bytes line, uint32_t number, struct buf *error);
 
 /* Takes the first line from the script, without its newline. False: there is none left. */
