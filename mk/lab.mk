@@ -16,6 +16,9 @@ CHART_JS_LICENCE ?= /usr/share/doc/libjs-chart.js/copyright
 EMBED_chart_library := $(wildcard $(CHART_JS))
 EMBED_chart_licence := $(if $(EMBED_chart_library),$(wildcard $(CHART_JS_LICENCE)))
 
+# The story of a red random run quotes the broken rule.
+EMBED_properties_page := docs/internals/properties.md
+
 # Engines of one's own (docs/learn/own-engine.md). Nothing calls them, so a program names their objects.
 OWN_SRC := $(sort $(wildcard lab/engines/*.c)) $(addprefix build/,$(wildcard tests/engines/*.c))
 OWN_OBJ := $(OWN_SRC:%.c=$(OBJ)/%.o)

@@ -75,6 +75,8 @@ static const struct cmd_flag flags[] = {
     CMD_NUMBER("runs", 0, 1, INT64_MAX,
                "with --random: at most N runs per engine (as many as fit into " HELP_NUMBER(
                    RANDOM_DEFAULT_SECONDS) " seconds)"),
+    {"steps", 0, FLAG_SWITCH | FLAG_IN_FULL,
+     .help = "with --random: print every step of a red run instead of its story"},
     {0},
 };
 
@@ -297,7 +299,7 @@ const struct cmd cmd_explore = {
         "\n"
         "With --random, it tries hundreds of long runs a second instead, with held\n"
         "links and disks, crashes, reconfigurations and snapshots. It stops at the first\n"
-        "violation, and prints that run's steps and seed.\n",
+        "violation, shrinks that run, and tells it in a few steps.\n",
     .notes = "Exit codes: 0 no violation; 1 a violation; 2 usage error; 130 interrupted.\n",
     .flags = {flags},
     .run = run,

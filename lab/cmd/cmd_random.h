@@ -6,7 +6,7 @@
 
 #define RANDOM_DEFAULT_SECONDS 10
 
-/* Searches one engine, as --seed, --runs and --seconds say. Returns what cmd.run does. */
+/* Searches one engine, as --seed, --runs, --seconds and --steps say. Returns what cmd.run does. */
 int cmd_random(const struct cmd_args *args, const struct engine_ops *engine, struct buf *error);
 
 #endif

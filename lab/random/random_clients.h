@@ -10,6 +10,7 @@ struct random_write {
     struct value *value; /* The write holds a reference until it is withdrawn or forgotten. */
     struct random_node *node;
     struct observer_write *checked;
+    uint32_t step; /* In a run with a recorder, the position of its put on the tape. */
 };
 
 /* The chances are in percent. */
@@ -34,5 +35,15 @@ void random_clients_propose(struct random_clients *c, struct random_world *w,
 void random_clients_withdraw(struct random_clients *c, struct random_world *w);
 
 void random_clients_read(struct random_clients *c, struct random_world *w, struct random_node *n);
+
+/* The following are the parts of those calls that draw nothing and tell no node the time. */
+
+/* Makes a write for this node, in the place of an old one. */
+struct random_write *random_clients_new_write(struct random_clients *c, struct random_node *n,
+                                              bool large);
+void random_write_submit(struct random_write *write, struct random_world *w);
+void random_write_withdraw(struct random_write *write, struct random_world *w);
+void random_clients_submit_read(struct random_clients *c, struct random_world *w,
+                                struct random_node *n);
 
 #endif

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The simulator is a function of its seed (S1): the same seeds give the same traces twice, on one
 # core and on several, and in another build: this one and the unoptimised one, which is built here.
+# The two builds also tell the same stories of red random runs.
 # run-tests: long
 set -u
 cd "$(dirname "$0")/../.."
@@ -71,9 +72,29 @@ again=$work/fixed.sh
 "$again" --version >/dev/null 2>&1 || again=$SYNOD_SIM
 hashes again "$again" --jobs 3 && same once "$SYNOD_SIM" again "$again"
 
+# The stories that this program tells of the broken copies of the template.
+stories() {
+  local script
+  for script in lab/engines/broken/*.sed; do
+    "$1" explore --random --engine "$(basename "$script" .sed)" --runs 2000 | sed '/^$/,$d'
+  done
+}
+
+same_stories() {
+  stories build/release/broken/synod-sim >"$work/release.stories"
+  stories build/plain/broken/synod-sim >"$work/debug.stories"
+  if grep -q '^STORY' "$work/release.stories" && diff "$work/release.stories" "$work/debug.stories"; then
+    ok
+  else
+    bad 'the stories of the two builds differ, or there are none'
+  fi
+}
+
 debug=$PWD/build/plain/synod-sim
-if make -j"$(nproc)" BUILD=debug OUT=build/plain CFLAGS=-g0 build/plain/synod-sim >"$work/make.log" 2>&1; then
+if make -j"$(nproc)" BUILD=debug OUT=build/plain CFLAGS=-g0 build/plain/{,broken/}synod-sim >"$work/make.log" 2>&1 &&
+  make -j"$(nproc)" BUILD=release build/release/broken/synod-sim >"$work/make.log" 2>&1; then
   hashes debug "$debug" && same once "$SYNOD_SIM" debug "$debug"
+  same_stories
 else
   bad "the unoptimised build: $(tail -n 3 "$work/make.log")"
 fi
