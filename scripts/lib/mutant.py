@@ -1,6 +1,7 @@
 """The patches of tests/mutants: their heads, their programs, and the run that finds each."""
 
 import json
+import math
 import os
 import re
 import shlex
@@ -78,9 +79,10 @@ class Mutant:
 
     def find(self, start, seeds, seconds):
         """Returns (red or None, runs): the first red run as the sweep's JSON gives it. Its seed is "?"
-        if there is no verdict; that of a scenario is the file, and comes with an engine."""
+        if there is no verdict; that of a scenario is the file, and comes with an engine. A red run of the random
+        search comes with its story, which may be empty."""
         if self.random:
-            return self.search(start, seconds or SEARCH_SECONDS)
+            return self.search(start, seeds or math.inf, seconds or SEARCH_SECONDS)
         if self.test:
             return self.find_by_test(), 1
         return self.play() if self.scenario else self.sweep(start, seeds, seconds)
@@ -110,12 +112,12 @@ class Mutant:
             return no_verdict | {"text": f"the test also fails without the patch: {control[-400:]}"}
         return no_verdict | {"seed": self.test}
 
-    def search(self, start: int, seconds: float) -> tuple[dict[str, str] | None, int]:
-        """The engines take turns, until a run is red or they have used so much CPU time."""
+    def search(self, start: int, seeds: float, seconds: float) -> tuple[dict[str, str] | None, int]:
+        """The engines take turns, until a run is red, each has run this many seeds, or the CPU time is used up."""
         runs = 0
-        while seconds > 0:
+        while seeds > 0 and seconds > 0:
             code, text = run([self.program, "explore", "--random", "--engine", ",".join(self.engines),
-                              "--seed", str(start), "--runs", str(RANDOM_BATCH)], HANG_SECONDS)
+                              "--seed", str(start), "--runs", str(min(seeds, RANDOM_BATCH))], HANG_SECONDS)
             for count, cpu in re.findall(r"(\d+) green runs .* in ([\d.]+) s", text):
                 runs += int(count)
                 seconds -= float(cpu)
@@ -123,8 +125,11 @@ class Mutant:
                 red = re.search(r"^VIOLATION in seed (\d+).*?: (([A-Z]\d+)?.*)\n.*\n.*--engine (\w+)", text, re.M)
                 if red is None:
                     return {"property": "", "text": text[-200:], "seed": "?"}, runs
-                return {"property": red[3], "text": red[2], "seed": f"{red[4]}:{red[1]}"}, runs + 1
+                story = re.search(r"^STORY .*\n(?: .*\n)*", text, re.M)
+                return {"property": red[3], "text": red[2], "seed": f"{red[4]}:{red[1]}",
+                        "story": story[0] if story else ""}, runs + 1
             start += RANDOM_BATCH
+            seeds -= RANDOM_BATCH
         return None, runs
 
     def sweep(self, start, seeds, seconds):
