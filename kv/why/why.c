@@ -12,6 +12,7 @@
 #include "consensus/consensus.h"
 #include "kv/disk/remedy.h"
 #include "kv/why/why_certificates.h"
+#include "kv/why/why_far_leader.h"
 #include "kv/why/why_load.h"
 #include "kv/why/why_loopback.h"
 #include "proto/live.pb-c.h"
@@ -209,10 +210,9 @@ const char *why_epoch(const Api__StatusResponse *status, struct arena *arena)
                : text_in(arena, "%" PRIu64, epoch);
 }
 
-static const char *round_trip_of(struct arena *arena, const Api__ConfigurationMember *m)
+const char *why_duration(uint64_t us, struct arena *arena)
 {
-    return text_in(arena, m->round_trip_us < 10000 ? "%.2f ms" : "%.0f ms",
-                   (double) m->round_trip_us / 1000);
+    return text_in(arena, us < 10000 ? "%.2f ms" : "%.0f ms", (double) us / 1000);
 }
 
 const char *why_round_trips(const Api__ConfigurationResponse *known, struct arena *arena)
@@ -222,7 +222,7 @@ const char *why_round_trips(const Api__ConfigurationResponse *known, struct aren
         const Api__ConfigurationMember *m = known->members[i];
         if (m->round_trip_us != 0 && why_hears(m)) {
             text = text_in(arena, "%s%s%s %s%s", text, text[0] == '\0' ? "" : ", ",
-                           why_name(m, arena), round_trip_of(arena, m),
+                           why_name(m, arena), why_duration(m->round_trip_us, arena),
                            m->saturated ? " (saturated)" : "");
         }
     }
@@ -648,7 +648,8 @@ static bool explain_link(struct findings *list, const char *who, const struct wh
                      "the timeouts are too short for the link to %s: a round trip takes %s, and "
                      "an election needs two within timing.election_ms (%" PRIu64 " ms); raise "
                      "that on all nodes, to ten round trips",
-                     why_name(m, list->arena), round_trip_of(list->arena, m), election_us / 1000);
+                     why_name(m, list->arena), why_duration(m->round_trip_us, list->arena),
+                     election_us / 1000);
     }
     const bool misnamed = m->fallback_address[0] != '\0';
     if (misnamed) {
@@ -773,6 +774,7 @@ Api__WhyResponse *why_explain(const struct why_views *given, struct arena *arena
     in.loopback = why_loopback(&in.list, known, "");
     explain_quorum(&in);
     explain_sides(&in);
+    why_far_leader(&in.list, views, &in.quorum);
     for (size_t i = 0; i < members_count(known); i++) {
         const struct why_view *view = why_view_of(views, known->members[i]->id);
         if (view == NULL) {

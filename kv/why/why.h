@@ -96,6 +96,9 @@ bool why_in_touch(const struct why_view *view, const struct Api__ConfigurationMe
 /* The term, or the ballot as round.node, within the configuration; from the arena. */
 const char *why_epoch(const struct Api__StatusResponse *status, struct arena *arena);
 
+/* Returns "0.21 ms" or "80 ms", from the arena. */
+const char *why_duration(uint64_t us, struct arena *arena);
+
 /* "n2 0.21 ms, n3 80 ms (saturated)": the round-trip times from the node with this answer to the
  * peers that it hears, from the arena. "-" if it knows none. */
 const char *why_round_trips(const struct Api__ConfigurationResponse *known, struct arena *arena);

@@ -2,6 +2,8 @@
  * test_why.c - what `synod why`, `status` and `top` say about bad links, and which findings they
  * leave out. It also covers the cause that the command line adds to a failed call.
  */
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "kv/why/why.h"
@@ -323,6 +325,109 @@ TEST(test_why_slow_disks_of_ready_voters_are_no_missing_votes)
         KNOWN(views, i / 5)->members[i % 5]->ready = true;
     }
     assert_null(strstr(findings_of(&views), "one more failure"));
+}
+
+/* The five nodes stand on a line, at these round trips in milliseconds from its start. */
+static struct why_views views_at(const uint32_t places_ms[5])
+{
+    const struct why_views views = views_from(healthy);
+    for (uint32_t from = 0; from < 5; from++) {
+        for (uint32_t to = 0; to < 5; to++) {
+            const uint64_t apart_ms = (uint64_t) abs((int) places_ms[from] - (int) places_ms[to]);
+            KNOWN(views, from)->members[to]->round_trip_us = from == to ? 0 : 200 + apart_ms * 1000;
+        }
+    }
+    return views;
+}
+
+static const uint32_t far_leader[5] = {0, 1, 2, 2, 42};
+
+static void set_priority(const struct why_views *views, uint32_t id, uint32_t priority)
+{
+    for (uint32_t i = 0; i < views->count; i++) {
+        KNOWN(*views, i)->members[id - 1]->priority = priority;
+    }
+}
+
+TEST(test_why_far_leader_gets_a_warning_with_round_trips_and_a_command)
+{
+    const struct why_views views = views_at(far_leader);
+    assert_string_equal(findings_of(&views),
+                        "n5: leads from far away, which slows every write and linearizable read: a "
+                        "round trip to a quorum takes 40 ms from there, and 1.20 ms from n2; prefer "
+                        "a nearer voter with 'synod member update n2 --priority 1'\n");
+    assert_false(why_explain(&views, &arena)->findings[0]->problem);
+    KNOWN(views, 4)->members[1]->ready = false;
+    assert_has(findings_of(&views), "update n3 --priority 1");
+}
+
+TEST(test_why_leader_is_far_only_if_a_rival_is_much_nearer_to_a_quorum)
+{
+    static const uint32_t quiet[][5] = {
+        {0, 0, 0, 0, 9},     /* The difference is small. */
+        {0, 0, 40, 80, 80},  /* No site has a quorum. */
+        {0, 0, 40, 40, 40},  /* The leader's site has one. */
+        {0, 0, 30, 60, 100}, /* The leader needs 70 ms, and the best rival 30 ms. */
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(quiet); i++) {
+        const struct why_views views = views_at(quiet[i]);
+        assert_string_equal(findings_of(&views), "");
+    }
+    const struct why_views views = views_at(far_leader);
+    for (uint32_t i = 0; i < 25; i++) {
+        KNOWN(views, i / 5)->members[i % 5]->round_trip_us = 80000;
+    }
+    assert_string_equal(findings_of(&views), "");
+}
+
+TEST(test_why_far_leader_that_a_priority_prefers_gets_no_warning)
+{
+    const struct why_views views = views_at(far_leader);
+    set_priority(&views, 5, 50);
+    assert_string_equal(findings_of(&views), "");
+    for (uint32_t id = 2; id <= 4; id++) {
+        set_priority(&views, id, 50);
+    }
+    assert_string_equal(findings_of(&views), "");
+    set_priority(&views, 1, 50);
+    assert_has(findings_of(&views), "'synod member update n5 --priority 0'");
+}
+
+TEST(test_why_busy_links_do_not_make_a_leader_far)
+{
+    const struct why_views views = views_at(far_leader);
+    KNOWN(views, 0)->members[4]->saturated = true;
+    assert_null(strstr(findings_of(&views), "far away"));
+    KNOWN(views, 0)->members[4]->saturated = false;
+
+    Api__ClientLoad client = API__CLIENT_LOAD__INIT;
+    Api__NodeLoad load = API__NODE_LOAD__INIT;
+    client.bytes = 300000;
+    load.clients = (Api__ClientLoad *[]) {&client};
+    load.n_clients = 1;
+    KNOWN(views, 0)->load = &load;
+    assert_has(findings_of(&views), "far away");
+    KNOWN(views, 1)->load = &load;
+    assert_string_equal(findings_of(&views), "");
+}
+
+TEST(test_why_leader_is_not_far_by_one_end_of_a_link_or_before_it_is_measured)
+{
+    struct why_views views = views_at(far_leader);
+    KNOWN(views, 4)->members[0]->round_trip_us = 0;
+    assert_string_equal(findings_of(&views), "");
+    views = views_at(far_leader);
+    for (uint32_t i = 0; i < 4; i++) {
+        KNOWN(views, i)->members[4]->round_trip_us = 200;
+    }
+    assert_string_equal(findings_of(&views), "");
+}
+
+TEST(test_why_basic_paxos_has_no_far_leader)
+{
+    known.engine = PB_TEXT("paxos");
+    const struct why_views views = views_at(far_leader);
+    assert_string_equal(findings_of(&views), "");
 }
 
 TEST(test_why_member_without_a_client_address_is_not_said_to_be_silent)
