@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/text/shell.h"
 #include "base/text/text.h"
 #include "consensus/consensus.h"
 #include "kv/disk/remedy.h"
@@ -598,6 +599,29 @@ static const char *advice_on_absent(const struct inquiry *in, const struct rumou
            "network that drops packets";
 }
 
+/* Returns the advice to replace this absent member by a standby, or "". A removal promotes the
+ * first ready standby if it would otherwise leave an even number of voters (change.c). */
+static const char *advice_on_standby(const struct inquiry *in,
+                                     const Api__ConfigurationMember *absent)
+{
+    const Api__ConfigurationResponse *known = in->quorum.witness->known;
+    struct arena *arena = in->list.arena;
+    if (!in->quorum.serves || !votes(absent) || in->quorum.voters % 2 == 0) {
+        return "";
+    }
+    for (size_t i = 0; i < members_count(known); i++) {
+        const Api__ConfigurationMember *m = known->members[i];
+        const bool standby = m->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__STANDBY;
+        if (standby && m->ready && why_hears(m)) {
+            return text_in(arena,
+                           "; if it is gone for good, 'synod member remove %s' gives its vote to "
+                           "the standby %s",
+                           shell_word(why_name(absent, arena)).text, why_name(m, arena));
+        }
+    }
+    return "";
+}
+
 /* A member that has not answered the reader. */
 static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m)
 {
@@ -622,12 +646,12 @@ static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m
                      "here to that address, and whether both ends use TLS",
                      m->client);
     } else {
-        findings_add(list, FINDING_PROBLEM, who, "unreachable%s%s%s%s; %s",
+        findings_add(list, FINDING_PROBLEM, who, "unreachable%s%s%s%s; %s%s",
                      since(in, r.heard_us != 0 ? r.heard_us : r.started_us),
                      r.heard_us == 0 && r.started_us != 0 ? " or earlier" : "",
                      link_error(list->arena, r.error),
                      r.beyond_log ? ", and it will need a snapshot" : "",
-                     advice_on_absent(in, &r));
+                     advice_on_absent(in, &r), advice_on_standby(in, m));
     }
 }
 

@@ -327,6 +327,37 @@ TEST(test_why_slow_disks_of_ready_voters_are_no_missing_votes)
     assert_null(strstr(findings_of(&views), "one more failure"));
 }
 
+/* Returns the findings while node 1 is down. `roles` has a letter for each node: v for a voter,
+ * l for a learner, s for a ready standby, and c for a standby that is catching up. */
+static const char *findings_with_roles(const char *roles, const char *hears)
+{
+    const struct report report = {.hears = hears};
+    struct why_views views = views_from((struct report[]) {report, report, report, report, report});
+    views.at[0] = views.at[4];
+    views.count = 1;
+    for (uint32_t i = 0; i < 5; i++) {
+        Api__ConfigurationMember *m = KNOWN(views, 0)->members[i];
+        m->ready = m->answers && roles[i] != 'c';
+        if (roles[i] != 'v') {
+            m->suffrage = roles[i] == 'l' ? API__CONFIGURATION_MEMBER__SUFFRAGE__LEARNER
+                                          : API__CONFIGURATION_MEMBER__SUFFRAGE__STANDBY;
+        }
+    }
+    return findings_of(&views);
+}
+
+TEST(test_why_dead_voter_can_give_its_vote_to_a_ready_standby)
+{
+    assert_has(findings_with_roles("vlsvv", "2345"),
+               "gone for good, 'synod member remove n1' gives its vote to the standby n3");
+    static const char *const useless[] = {"vlcvv", "vllvv", "lsvvv", "vsvvv"};
+    for (size_t i = 0; i < ARRAY_SIZE(useless); i++) {
+        assert_has(findings_with_roles(useless[i], "2345"), "n1: unreachable");
+        assert_null(strstr(findings_with_roles(useless[i], "2345"), "member remove"));
+    }
+    assert_null(strstr(findings_with_roles("vlsvv", "235"), "member remove")); /* no quorum */
+}
+
 /* The five nodes stand on a line, at these round trips in milliseconds from its start. */
 static struct why_views views_at(const uint32_t places_ms[5])
 {
@@ -354,8 +385,8 @@ TEST(test_why_far_leader_gets_a_warning_with_round_trips_and_a_command)
     const struct why_views views = views_at(far_leader);
     assert_string_equal(findings_of(&views),
                         "n5: leads from far away, which slows every write and linearizable read: a "
-                        "round trip to a quorum takes 40 ms from there, and 1.20 ms from n2; prefer "
-                        "a nearer voter with 'synod member update n2 --priority 1'\n");
+                        "round trip to a quorum takes 40 ms from there, and 1.20 ms from n2; "
+                        "prefer a nearer voter with 'synod member update n2 --priority 1'\n");
     assert_false(why_explain(&views, &arena)->findings[0]->problem);
     KNOWN(views, 4)->members[1]->ready = false;
     assert_has(findings_of(&views), "update n3 --priority 1");
