@@ -72,6 +72,43 @@ TEST(test_priority_failures_are_forgiven_although_the_link_breaks_now_and_then)
     }
 }
 
+static void lead_for(uint32_t seconds)
+{
+    for (uint32_t i = 0; i <= seconds; i++) {
+        observe_after(MINUTE_US / 60, true);
+    }
+}
+
+TEST(test_priority_five_minutes_as_the_leader_clear_the_failures)
+{
+    lose_the_lead();
+    lose_the_lead();
+    lead_for(305);
+    assert_int_equal(record.failures, 0);
+    lose_the_lead();
+    assert_int_equal(record.failures, 1);
+}
+
+TEST(test_priority_shorter_leads_do_not_add_up)
+{
+    for (uint32_t failures = 1; failures <= 3; failures++) {
+        lead_for(295);
+        lose_the_lead();
+        assert_int_equal(record.failures, failures);
+    }
+}
+
+TEST(test_priority_lead_begins_again_with_a_restart)
+{
+    lead_for(295);
+    const struct priority_facts again = {.incarnation = 2, .leads = true};
+    for (uint32_t minutes = 0; minutes < 5; minutes++) {
+        priority_observe(&p, &record, &again);
+        assert_int_equal(record.failures, 1);
+        priority_tick(&p, p.now_us + MINUTE_US, PRIORITY_LEADER_OTHER);
+    }
+}
+
 TEST(test_priority_new_priority_clears_the_failures)
 {
     lose_the_lead();

@@ -13,6 +13,8 @@ enum {
     TRIAL_PATIENCES = 4, /* enough for a padded ping in each direction of a saturated link */
     /* Failures are forgiven when the last one is this many of the longest probations ago. */
     FORGIVEN_PROBATIONS = 4,
+    /* They are also forgiven when the member has led for this long: five minutes by default. */
+    FORGIVEN_LEAD_PATIENCES = 430,
 };
 
 /* The bytes of an encoded report. Nodes send these numbers, so they never change. */
@@ -94,6 +96,15 @@ static void judge_lost_lead(const struct priority *p, struct priority_record *re
     record->led_us = 0;
 }
 
+static bool forgiven(const struct priority *p, const struct priority_record *record)
+{
+    bool long_ago =
+        p->now_us >= record->failed_us + FORGIVEN_PROBATIONS * probation_us(p, FAILURES_MAX);
+    bool led_long = record->leads_since_us != 0 &&
+                    p->now_us >= record->leads_since_us + FORGIVEN_LEAD_PATIENCES * p->patience_us;
+    return long_ago || led_long;
+}
+
 void priority_observe(const struct priority *p, struct priority_record *record,
                       const struct priority_facts *facts)
 {
@@ -101,9 +112,9 @@ void priority_observe(const struct priority *p, struct priority_record *record,
     if (restarted || facts->priority != record->priority) {
         record->changed_us = p->now_us;
     }
+    record->leads_since_us = since(p, record->leads_since_us, facts->leads && !restarted);
     /* An operator who sets a new priority expects it to count soon. */
-    if (facts->priority != record->priority ||
-        p->now_us >= record->failed_us + FORGIVEN_PROBATIONS * probation_us(p, FAILURES_MAX)) {
+    if (facts->priority != record->priority || forgiven(p, record)) {
         record->failures = 0;
     }
     record->priority = facts->priority;

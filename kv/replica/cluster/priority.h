@@ -8,7 +8,8 @@
  * A peer must pass a probation first: it must have been fit without a break. The probation grows
  * each time that the peer loses the lead without having handed it over, or fails to take it, so
  * that a crashing node does not keep causing elections. Every node keeps this record of every peer,
- * so a node that crashes cannot make the others forget it.
+ * so a node that crashes cannot make the others forget it. The probation is short again once the
+ * peer has led for some minutes without a break, or has not failed for much longer.
  *
  * The module only computes. leadership.c brings the facts and carries out the decision.
  */
@@ -49,6 +50,7 @@ struct priority_record {
     uint64_t changed_us;      /* when its incarnation or its priority last changed */
     uint64_t linked_since_us; /* 0: the link to it does not work in both directions */
     uint64_t fit_since_us;    /* 0: it is not fit to lead */
+    uint64_t leads_since_us;  /* 0: it does not lead */
     uint64_t led_us;          /* when it last led or was asked to; 0 once that has been judged */
     uint64_t failed_us;       /* when `failures` last counted one */
     uint64_t resigned_us;     /* when it last said that it gives up the lead on purpose */
