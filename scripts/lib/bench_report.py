@@ -23,6 +23,8 @@ LOOP_CPU, CEILING = Figure("loop_cpu_us_per_op", " µs"), Figure("loop_ops_per_s
 LOOP_WORKS = {"put": "put, 16 / 256", "connections": "put, 256 / 256", "get": "get, 16 / 256",
               "update": "Kubernetes' updates", "objects: put": "put of 12 kB"}
 
+STEADY_RATE = 1000  # etcd holds this many puts a second with room to spare, even on two slow cores.
+
 # Each of these works has the size of its values, and the milliseconds that are added to a sync.
 HEALTH_LOADS = {f"puts of {size:,} bytes, {disk}": (size, sync_ms)
                 for disk, sync_ms in (("fast syncs", 0), ("syncs of 20 ms", 20)) for size in (256, 12000, 100000)}
@@ -40,6 +42,7 @@ ROWS = (
     Row("puts per second with TLS", "put with TLS", RATE, FIRST),
     Row("puts per second with etcd's Go client", "put with Go", RATE, FIRST),
     Row("p99 of a put, 64 / 1,000", "tail", P_99, FIRST, 0.25, 0.2),
+    Row(f"p99 of a put, at a steady {STEADY_RATE:,} a second", "steady", P_99, FIRST),
     Row("CPU per put, 256 / 256", "connections", CPU, FIRST, 0.16, 0.15),
     Row("p50 of a put, one client at the leader", "one", P_50, FIRST, 0.4, 0.3),
     Row("p50 of a put, one client at a follower", "one at a follower", P_50, FIRST, 0.4, 0.3),

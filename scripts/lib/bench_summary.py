@@ -5,10 +5,10 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from bench_report import CPU, P_50, P_99, RATE, Figure, Report
+from bench_report import CPU, P_50, P_99, RATE, STEADY_RATE, Figure, Report
 from bench_spread import rounded
 
-NAMES = ["one", "get", "watch", "resume", "lists", "leveldb", "tls", "failover"]  # These give the rows below.
+NAMES = ["one", "steady", "get", "watch", "resume", "lists", "leveldb", "tls", "failover"]  # These give the rows below.
 COLUMNS = {"etcd": "etcd", "raft": "Raft", "paxos": "Basic Paxos", "multipaxos": "Multi-Paxos"}
 ROWS = {
     "256-byte puts": ("put on segments", RATE),
@@ -23,6 +23,7 @@ ROWS = {
     "keys listed, store within the cache": ("lists: list", RATE),
     "keys listed, store beyond the cache": ("lists: large list", RATE),
     "median put latency, one client": ("one", P_50),
+    f"p99 put latency at {STEADY_RATE:,} puts/s": ("steady", P_99),
     "p99 put latency, 256 clients": ("put on segments", P_99),
     "CPU time per put": ("put on segments", CPU),
     "CPU time per resumed watch": ("resume", CPU),

@@ -223,6 +223,15 @@ def test_summary_measures_every_row_of_the_manual(tmp_path):
     assert all(figure.key in runs[work]["paxos"][0] for work, figure in bench_summary.ROWS.values()), runs
 
 
+def test_script_measures_the_p99_at_a_fixed_rate(tmp_path):
+    bench = script(tmp_path, "steady --seconds 0.5 --systems raft")
+    printed = bench.communicate()[0]
+    run = json.loads((tmp_path / "bench.json").read_text())["runs"]["steady"]["raft"][0]
+    assert bench.returncode == 0 and "| p99 of a put, at a steady 1,000 a second |" in printed, printed
+    # The schedule has 500 puts, after 125 of the warm-up. One of those counts too if it ends late.
+    assert 500 <= run["done"] + run["failed"] <= 625, run
+
+
 def test_script_publishes_only_what_the_rounds_support(tmp_path: Path) -> None:
     def rounds(*figures: tuple[float, float]) -> list[dict[str, float]]:
         return [{"ops_per_second": rate, "server_cpu_us_per_op": cpu} for rate, cpu in figures]
