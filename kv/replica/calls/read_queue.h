@@ -15,6 +15,8 @@
 #include "kv/replica/core/mailbox.h"
 #include "kv/replica/core/state_check.h"
 
+/* More rounds would shorten the wait of busy reads on long links. But each round sends messages,
+ * which take bandwidth from the writes on a slow link. */
 enum { READ_ROUNDS_MAX = 8 };
 
 enum round_state { ROUND_FREE, ROUND_ASKED, ROUND_READY };
