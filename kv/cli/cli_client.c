@@ -229,8 +229,9 @@ static void describe(struct cli *cli, const struct client_result *result,
         if (!result->unknown) {
             text_add(ret_text, "%snothing was done", next);
         }
-        /* Whoever named a cluster must not be led to an empty one in its place. */
-        if (!cli->endpoints_given) {
+        /* Whoever named a cluster must not be led to an empty one in its place. A disagreement
+         * about TLS shows that a server is already running. */
+        if (!cli->endpoints_given && result->failure != CLIENT_FAILURE_TLS) {
             const char *usual = "if other nodes are running, list them in --endpoints or "
                                 "$SYNOD_ENDPOINTS; otherwise start a cluster with "
                                 "'synod cluster up'";

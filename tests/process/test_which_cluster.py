@@ -80,6 +80,12 @@ def test_a_client_says_that_it_bypasses_the_cluster_of_its_directory(sh: Shell) 
     assert note not in sh("synod cluster down; synod snapshot save file --data-dir synod-data/n1")
 
 
+def test_a_client_without_tls_is_not_told_to_start_the_cluster_that_runs(sh: Shell) -> None:
+    sh("synod cluster up -d -n 1 --tls")
+    said = sh("synod put k v", UNREACHABLE)
+    assert "--cacert" in said and "start" not in said
+
+
 def test_another_directory_finds_the_cluster_that_get_reaches(sh: Shell) -> None:
     sh("synod cluster up -d -e paxos --dir one; synod cluster cut 'n2<->n3' --dir one")
     sh("synod cluster up -d", PORT_IN_USE)
