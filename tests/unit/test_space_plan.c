@@ -25,7 +25,7 @@ static struct space_request by_default(uint32_t members, uint64_t capacity)
     };
 }
 
-/* The free space that a node demands before its first put, by the table in docs/guide/space.md. */
+/* The free space that a node demands before its first put (docs/internals/disk-trouble.md). */
 static uint64_t demand(const struct space_request *request)
 {
     const struct space_plan plan = space_plan_make(request);
