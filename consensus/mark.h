@@ -274,7 +274,14 @@
     /* Fetches have made no progress for so long that it counts against the disk. */               \
     X(DISK_READS_STALL, "disk_reads_stall", MARK_ANY)                                              \
     /* A preferred voter does not get the lead, because its way to a quorum has become slow. */    \
-    X(PRIORITY_QUORUM_SLOW, "priority_quorum_slow", MARK_LEADERS)
+    X(PRIORITY_QUORUM_SLOW, "priority_quorum_slow", MARK_LEADERS)                                  \
+    /* A node that stops gracefully waits: for its peers to take over, for its open calls, and */  \
+    /* for its clients to disconnect. */                                                           \
+    X(SHUTDOWN_AWAITS_PEERS, "shutdown_awaits_peers", MARK_ANY)                                    \
+    X(SHUTDOWN_AWAITS_CALLS, "shutdown_awaits_calls", MARK_ANY)                                    \
+    X(SHUTDOWN_AWAITS_CLIENTS, "shutdown_awaits_clients", MARK_ANY)                                \
+    /* The grace period ends while calls are open, or the peers still need the node. */            \
+    X(SHUTDOWN_OVERDUE, "shutdown_overdue", MARK_ANY)
 /* clang-format on */
 
 enum mark {

@@ -22,4 +22,7 @@ uint64_t replica_clients_bytes_max(const struct replica *r);
 /* Reports a wait or an eviction outside the replica, if a memory plan has set the bound. */
 void replica_mark_planned(const struct replica *r, enum mark mark);
 
+/* Reports a rare path of code that stands outside the replica's modules. */
+void replica_mark(const struct replica *r, enum mark mark);
+
 #endif

@@ -217,6 +217,11 @@ uint64_t replica_clients_bytes_max(const struct replica *r)
     return r->ctx.pools.sizes[MEMORY_CLIENTS];
 }
 
+void replica_mark(const struct replica *r, enum mark mark)
+{
+    context_mark(&r->ctx, mark);
+}
+
 void replica_mark_planned(const struct replica *r, enum mark mark)
 {
     context_mark_planned(&r->ctx, mark);

@@ -1,6 +1,7 @@
 /*
  * test_replica_stop.c - a graceful stop, and the start after it, over a scripted engine.
  */
+#include "kv/replica/replica_shutdown.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 
@@ -112,6 +113,54 @@ TEST(test_replica_stop_leaderless_finishes_its_slots)
     assert_true(replica_needed(node.replica)); /* the blank for the canceled put has a slot, too */
     node_choose_next();
     assert_false(replica_needed(node.replica));
+}
+
+enum { SIGNAL_US = 1000000, GRACE_US = 5000000, GRACE_END_US = SIGNAL_US + GRACE_US };
+
+static const struct shutdown_clients NOBODY = {0};
+static const struct shutdown_clients IDLE = {.connected = true};
+static const struct shutdown_clients CALLING = {.connected = true, .calling = true};
+
+static struct shutdown signal_leader(uint32_t nodes)
+{
+    struct shutdown s = {0};
+    node_make(&scripted_leader_ops, nodes);
+    node_start_leading();
+    assert_int_equal(shutdown_deadline(&s, SIGNAL_US), UINT64_MAX);
+    shutdown_begin(&s, node.replica, SIGNAL_US, GRACE_US);
+    return s;
+}
+
+TEST(test_shutdown_waits_for_a_successor_until_the_grace_period_ends)
+{
+    struct shutdown s = signal_leader(3);
+    assert_int_equal(shutdown_turn(&s, node.replica, NOBODY, GRACE_END_US - 1), SHUTDOWN_WAITS);
+    assert_int_equal(shutdown_deadline(&s, GRACE_END_US - 1), GRACE_END_US);
+    assert_int_equal(shutdown_turn(&s, node.replica, NOBODY, GRACE_END_US), SHUTDOWN_CUTS_PEERS);
+    node_lead(3);
+    node_turn();
+    assert_int_equal(shutdown_turn(&s, node.replica, NOBODY, SIGNAL_US), SHUTDOWN_DONE);
+}
+
+TEST(test_shutdown_waits_for_calls_until_the_grace_period_ends)
+{
+    struct shutdown s = signal_leader(1);
+    assert_int_equal(shutdown_turn(&s, node.replica, CALLING, GRACE_END_US - 1), SHUTDOWN_WAITS);
+    assert_int_equal(shutdown_turn(&s, node.replica, CALLING, GRACE_END_US), SHUTDOWN_CUTS_CALLS);
+    assert_ok(node_put(1, "a", "1"));
+    assert_int_equal(shutdown_turn(&s, node.replica, NOBODY, SIGNAL_US), SHUTDOWN_WAITS);
+}
+
+TEST(test_shutdown_gives_idle_clients_time_after_the_last_call)
+{
+    struct shutdown s = signal_leader(1);
+    assert_int_equal(shutdown_deadline(&s, SIGNAL_US), SIGNAL_US + SHUTDOWN_GOODBYE_US);
+    shutdown_clients_active(&s, SIGNAL_US + 1);
+    const uint64_t end_us = SIGNAL_US + 1 + SHUTDOWN_GOODBYE_US;
+    assert_int_equal(shutdown_turn(&s, node.replica, IDLE, end_us - 1), SHUTDOWN_WAITS);
+    assert_int_equal(shutdown_turn(&s, node.replica, IDLE, end_us), SHUTDOWN_DONE);
+    shutdown_clients_active(&s, GRACE_END_US - 1);
+    assert_int_equal(shutdown_turn(&s, node.replica, IDLE, GRACE_END_US), SHUTDOWN_DONE);
 }
 
 TEST(test_replica_start_catches_up_once)
