@@ -165,6 +165,7 @@ static void write_notes(struct film *f, const struct node *n)
         {n->lies_until_us > now_us, ";disk lies", 0},
         {!up && (n->harmed[SCENARIO_FILE_LOG] || n->restored), ";disk was damaged", 0},
         {n->leaves, ";removed", 0},
+        {n->shutdown.begun, ";stopping", 0},
         {n->state_hung_until_us > now_us, ";state disk hangs", 0},
         {n->factor > 1 || n->delay_us > 0, ";slow disk", 0},
         {n->slow_until_us > now_us, ";slow CPU", 0},

@@ -234,6 +234,8 @@ void run_log_command(struct run *r, const struct run_command *command);
 void run_configuration(struct run *r, uint32_t node, const struct run_configuration *told);
 void run_node_up(struct run *r, uint32_t node);
 void run_node_down(struct run *r, uint32_t node);
+/* A world notes this before run_node_down, if the node has completed a graceful stop. */
+#define RUN_NOTE_EXITS "exits"
 /* The node runs under this id. Founders need not say so. */
 void run_node_is(struct run *r, uint32_t node, uint32_t id);
 /* It has ended because the cluster has removed it (C7), or has no place for it. It stays out
@@ -280,7 +282,13 @@ const struct run_member *run_members(const struct run *r, uint32_t number);
 /* The engine of the newest configuration. */
 const struct engine_ops *run_engine(const struct run *r);
 
-/* Who leads as the traces show it; without leaders the first member that is up; 0: none. */
+/* Returns whether a client's call can reach the node. Ask this, and not whether the node is up: a
+ * node that stops gracefully is up, and still votes, but has closed its port. */
+bool run_takes_calls(const struct run *r, uint32_t node);
+/* Returns whether the node has been told to stop gracefully, and has not exited yet. */
+bool run_is_stopping(const struct run *r, uint32_t node);
+
+/* Who leads as the traces show it; without leaders the first member that takes calls; 0: none. */
 uint32_t run_leader(const struct run *r);
 
 #endif

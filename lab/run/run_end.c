@@ -232,6 +232,18 @@ static void check_median(struct run *r)
     }
 }
 
+/* A graceful stop cannot be called off. This returns how long those in progress may still take,
+ * with a margin for a slow clock. */
+static uint64_t stops_left_us(const struct run *r)
+{
+    for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
+        if (run_is_stopping(r, i)) {
+            return 2 * r->scenario->options[OPTION_GRACE];
+        }
+    }
+    return 0;
+}
+
 static void heal(struct run *r)
 {
     run_workloads_phase_ends(r);
@@ -250,11 +262,11 @@ static void heal(struct run *r)
     if (r->world->unmanaged) {
         run_phase(r, PHASE_SETTLE, patience(r));
     } else if (r->scenario->mode == SCENARIO_LIVENESS) {
-        run_phase(r, PHASE_GRACE, run_elections(r, r->world->grace));
+        run_phase(r, PHASE_GRACE, run_elections(r, r->world->grace) + stops_left_us(r));
         run_note(r, 0, "core heals");
         run_heal(r, false);
     } else {
-        run_phase(r, PHASE_SETTLE, patience(r));
+        run_phase(r, PHASE_SETTLE, patience(r) + stops_left_us(r));
         if (scenario_troubles_disks(r->scenario)) {
             /* It can take two scrubs until a node trusts its files again. */
             r->deadline_us += 2 * (uint64_t) HEAL_PAUSE_MAX_US;

@@ -68,7 +68,7 @@ uint64_t overlap_begin(struct run *r, const struct scenario_step *step, uint32_t
     if (scenario_step_end(step->kind) != STEP_NONE) {
         f.until_us = step->for_us == 0 ? UINT64_MAX : trigger_end_us(&r->trigger, step, run_now(r));
     }
-    if (span == STEP_SPAN_DOWN || span == STEP_SPAN_PAUSED) {
+    if (scenario_step_end(step->kind) == STEP_RESTART || span == STEP_SPAN_PAUSED) {
         f.node = node;
         f.life = r->nodes[node].life;
     }

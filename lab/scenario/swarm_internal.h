@@ -49,6 +49,7 @@ enum swarm_domain {
     DOMAIN_SPACE,
     DOMAIN_FILES,
     DOMAIN_PREFERRED,
+    DOMAIN_STOPS,
 };
 
 struct swarm {
@@ -119,6 +120,8 @@ void swarm_aim_at_snapshot(struct swarm *w, uint64_t at_us);
 void swarm_memory(struct swarm *w);
 /* Sometimes gives the disks a size, and fills them. Comes after all that set limits. */
 void swarm_space(struct swarm *w);
+/* Sometimes stops nodes gracefully, unless the seed is calm. Comes after the other faults. */
+void swarm_stops(struct swarm *w);
 /* Sometimes hides files from running nodes. It may prolong the run, so it follows all faults. */
 void swarm_files(struct swarm *w);
 /* What stays broken outside of the core: the last steps. */

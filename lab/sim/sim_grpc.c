@@ -239,7 +239,7 @@ static bool client_connect(struct pipe_client *c)
                       ? run_leader(sim->run)
                       : (uint32_t) rng_between(&c->owner->rng, 1, sim->scenario->nodes);
     }
-    return sim_pipe_open(&c->pipe, &sim->nodes[c->node],
+    return sim_pipe_open(sim, &c->pipe, &sim->nodes[c->node],
                          c->role == CLIENT_CHECKS ? CLIENT_FLOODS : c->role, &callbacks);
 }
 

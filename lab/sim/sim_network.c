@@ -158,15 +158,22 @@ static void lose(struct sim *sim, struct link *link, enum run_counter counter)
     link->lost = link->lost || !link->state.reorder;
 }
 
-/* Of what is on the wire, a part still arrives if the receiver is up. */
+/* Of what is on the wire, a part still arrives if the receiver is up. A sender that exits
+ * gracefully closes its sockets in good order, so all of it arrives, and so does what its kernel
+ * still holds. */
 static void break_connection(struct sim *sim, uint32_t from, uint32_t to)
 {
+    enum { SOCKET_BUFFER_US = 1000 };
     struct link *link = &sim->links[from][to];
     uint64_t kept_us = 0;
-    if (sim->nodes[to].replica != NULL) {
+    uint64_t left_us = sim->now_us;
+    if (sim->nodes[to].replica != NULL && sim->nodes[from].exits) {
+        kept_us = UINT64_MAX;
+        left_us += SOCKET_BUFFER_US;
+    } else if (sim->nodes[to].replica != NULL) {
         kept_us = sim->now_us + rng_between(&sim->network_rng, 0, 2 * link->state.delay.max);
     }
-    sim->result->counts[COUNT_BROKEN_OFF] += link_break(link, kept_us, sim->now_us);
+    sim->result->counts[COUNT_BROKEN_OFF] += link_break(link, kept_us, left_us);
     link->broken = !link->state.reorder;
     link->lost = link->lost || link->broken;
     excuse(sim, from, to);

@@ -265,7 +265,7 @@ void sim_rot_turn(struct sim *sim, struct node *n)
         c->wanted = wanted;
         sim_io_scrub(sim, n);
     }
-    if (replica_disk_order(n->replica) != DISK_HEAL) {
+    if (replica_disk_order(n->replica) != DISK_HEAL || n->shutdown.begun) {
         return;
     }
     if ((damage_bits(replica_damage(n->replica)) & DAMAGE_LOG) != 0) {

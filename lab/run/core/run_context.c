@@ -49,6 +49,21 @@ bool run_over(const struct run *r)
     return (r->result->red && !r->world->unmanaged) || r->phase == PHASE_OVER;
 }
 
+bool run_takes_calls(const struct run *r, uint32_t node)
+{
+    return r->nodes[node].up && !r->nodes[node].signalled;
+}
+
+bool run_is_stopping(const struct run *r, uint32_t node)
+{
+    return r->nodes[node].up && r->nodes[node].signalled;
+}
+
+bool run_has_sent_clients_away(const struct run *r, uint32_t node)
+{
+    return r->nodes[node].signalled;
+}
+
 /* These three lines name an outcome. All others are bounds on time or traffic. */
 static bool is_bound(const char *word)
 {

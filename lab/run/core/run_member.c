@@ -76,7 +76,7 @@ uint32_t run_leader(const struct run *r)
         return trigger_leader(&r->trigger);
     }
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
-        if (r->nodes[i].up && run_is_member(r, i)) {
+        if (run_takes_calls(r, i) && run_is_member(r, i)) {
             return i;
         }
     }
@@ -102,7 +102,7 @@ static bool run_serves(const struct run *r, uint32_t node)
 {
     bool apart = engine_has_leader(run_engine(r)) &&
                  (r->links[node][r->leader].cut || r->links[r->leader][node].cut);
-    return r->nodes[node].up && run_is_member(r, node) &&
+    return run_takes_calls(r, node) && run_is_member(r, node) &&
            (run_votes(run_member(r, node)) || !apart);
 }
 
@@ -117,7 +117,8 @@ uint32_t run_any_node(const struct run *r, struct rng *rng)
     uint32_t id = (uint32_t) rng_between(rng, 1, nodes);
     for (uint32_t i = 0; i < nodes; i++, id = id % nodes + 1) {
         bool known = r->nodes[id].id != 0 && (r->nodes[id].up || run_is_member(r, id));
-        if (r->phase == PHASE_STRICT || r->stopping ? run_is_well(r, id) : known) {
+        bool worth_trying = known && !run_has_sent_clients_away(r, id);
+        if (r->phase == PHASE_STRICT || r->stopping ? run_is_well(r, id) : worth_trying) {
             break;
         }
     }
@@ -152,6 +153,9 @@ const char *run_members_owed(const struct run *r)
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
         const struct run_node *n = &r->nodes[i];
         voters += run_votes(run_member(r, i)) ? 1 : 0;
+        if (run_is_stopping(r, i)) {
+            return "a node has not completed its graceful stop";
+        }
         if (n->up && run_is_member(r, i)) {
             running[run_member(r, i)->suffrage]++;
         } else if (n->up && !(n->known && n->status.stranded)) {

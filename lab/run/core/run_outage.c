@@ -55,7 +55,7 @@ void run_outages_update(struct run *r)
     for (uint32_t node = 1; node <= founders(r); node++) {
         no_quorum = no_quorum && !hears_majority(r, node);
         for (uint32_t from = 1; from <= founders(r); from++) {
-            well = well && r->nodes[from].up && !o->broken[from][node];
+            well = well && run_takes_calls(r, from) && !o->broken[from][node];
         }
     }
     uint64_t lasted_us = run_now(r) - o->since_us;

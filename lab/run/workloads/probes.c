@@ -186,7 +186,7 @@ static void turn(struct workload *w, uint64_t now)
     }
     p->tried++;
     p->due_us = now + u64_max(pause_us(p, r->scenario->nodes), 1);
-    if (p->measure ? r->nodes[node].up
+    if (p->measure ? run_takes_calls(r, node)
                    : !availability_is_owed(a) && (a->connected & 1U << node) != 0) {
         send_probe(p, node);
     }

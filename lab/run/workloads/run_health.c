@@ -29,7 +29,7 @@ static bool drained(struct workload *w, bool late)
     struct health_probes *p = (struct health_probes *) w;
     struct run *r = w->run;
     for (uint32_t i = 1; i <= r->scenario->nodes; i++) {
-        if (p->ready[i] || !r->nodes[i].up || !run_is_member(r, i)) {
+        if (p->ready[i] || !run_takes_calls(r, i) || !run_is_member(r, i)) {
             continue;
         }
         const char *finding = r->world->ops->finding(r->world, i);
