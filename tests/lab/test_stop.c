@@ -210,7 +210,11 @@ TEST(test_stop_node_that_is_stopping_gets_no_probe)
     struct run_result result;
     struct call_log probes = {0};
     uint32_t count = 0;
-    parse("raft", "length 4s warm-up 1s\n" FAR "clients 1 probes on\nat 2s stop leader\n", &s);
+    /* The pause prolongs the stop, and causes an outage in which the probes try every node. */
+    parse("raft",
+          "length 4s warm-up 1s\nclients 1 probes on\n"
+          "at 2s pause leader for 1s\nat 2s stop leader\n",
+          &s);
     sim_execute(&s, &(struct run_hooks) {.probes = &probes}, &result);
     assert_green(&result);
     for (const struct logged_call *p = probes.calls; p < probes.calls + probes.count; p++) {
