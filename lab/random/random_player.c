@@ -7,6 +7,9 @@
 enum {
     TIMERS_MAX = 24,     /* A node that is not a candidate after this many timers stops waiting. */
     DISK_JOBS_MAX = 100, /* One step completes at most this many. */
+    /* An engine that has seen a slow write waits several times as long for its peers' writes. Edits
+     * can delay a write by any time, so the limit for progress grows by this multiple of it. */
+    DISK_DELAY_FACTOR = 10,
     TIMER_WAIT_MAX_US = 3 * RANDOM_ELECTION_US,
 };
 
@@ -16,6 +19,7 @@ struct player {
     struct recorder recorder; /* Its tape gets the steps that happen. */
     struct random_world world;
     struct random_clients clients;
+    uint64_t disk_delay_us[RANDOM_NODES_MAX]; /* How long each node has waited with a write open. */
 };
 
 /* Everything that a step needs beyond the tape. */
@@ -160,6 +164,9 @@ static void give_input(struct player *p, struct random_node *n, struct tape_step
     case TAPE_WAIT:
     case TAPE_TIME_OUT:
         pass_time(w, n, s);
+        if (test_engine_writes(&n->engine) > 0) {
+            p->disk_delay_us[n->id - 1] += s->waited_us;
+        }
         break;
     case TAPE_DELIVER:
         random_receive(w, n, &input->packet);
@@ -263,7 +270,11 @@ static void demand_progress(struct player *p)
     w->recorder = NULL;
     w->listener = (struct trace_sink) {0};
     w->rng = p->from->setup.rng;
-    if (!random_demand_progress(&p->clients, w)) {
+    uint64_t delay_us = 0;
+    for (uint32_t i = 0; i < w->count; i++) {
+        delay_us = u64_max(delay_us, p->disk_delay_us[i]);
+    }
+    if (!random_demand_progress(&p->clients, w, DISK_DELAY_FACTOR * delay_us)) {
         w->result->violation[0] = '\0';
     }
 }

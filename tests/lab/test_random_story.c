@@ -77,6 +77,32 @@ TEST(test_story_edited_runs_of_a_sound_engine_stay_green)
     }
 }
 
+/* Edits can stretch writes far beyond those of a drawn run, and an engine then waits longer too. */
+TEST(test_story_a_sound_engine_gets_time_to_recover_from_very_slow_writes)
+{
+    static const struct tape_step slow_election[] = {
+        {.verb = TAPE_TIME_OUT, .output = TAPE_OUTPUT_UNSYNCED, .wait_us = TAPE_UNTIL_TIMER},
+        {.verb = TAPE_WAIT, .output = TAPE_OUTPUT_UNSYNCED, .wait_us = 100 * RANDOM_ELECTION_US},
+        {.verb = TAPE_SYNC, .output = TAPE_OUTPUT_UNSYNCED},
+    };
+    struct tape tape = {.setup = {.nodes = 3, .demands_progress = true}};
+    struct tape played = {0};
+    struct consensus_options *options = &tape.setup.model.options;
+    test_engine_init(&tape.setup.model, engine, 1, 3);
+    options->pre_vote = options->check_quorum = options->quorum_connected = false;
+    rng_init(&tape.setup.rng, 1);
+    for (uint32_t node = 1; node <= 3; node++) {
+        for (size_t i = 0; i < 2 * ARRAY_SIZE(slow_election); i++) {
+            tape_append(&tape, &slow_election[i % ARRAY_SIZE(slow_election)])->node = node;
+        }
+    }
+    player_play(&tape, (struct player_options) {0}, &played);
+    assert_string_equal(played.result.violation, "");
+    assert_true(played.result.events[TRACE_COMMIT] > 0);
+    tape_release(&played);
+    tape_release(&tape);
+}
+
 /* Writes the story of the first red seed into `story`, with single spaces between its words. */
 static void first_story(const struct engine_ops *broken, char story[STORY_SIZE])
 {
