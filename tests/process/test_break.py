@@ -90,6 +90,17 @@ def test_a_random_run_that_turns_red_while_a_disk_is_drained_has_a_verdict():
 
 
 @pytest.mark.long
+def test_the_mistake_of_figure_8_has_the_short_story_that_the_manual_quotes():
+    program = "build/mutants/raft_commits_old_terms/synod-sim"
+    subprocess.run(["flock", "Makefile", "make", "-s", "BUILD=release", program], cwd=ROOT, check=True)
+    said = mutant("raft_commits_old_terms", "explore", "--random", "-e", "raft", "--runs", "5000")
+    expect(said, RED, r"(?s)^STORY Seed \d+, shrunk to (\d|10) steps .*Broken: +R7: ")
+    assert said.stdout.count("\n") <= 30, said.stdout
+    with open(os.path.join(ROOT, "docs/learn/simulator.md"), encoding="utf-8") as page:
+        assert said.stdout.split("\n\n")[0] in page.read(), said.stdout
+
+
+@pytest.mark.long
 def test_a_read_without_a_quorum_is_stale():
     need_wasm()
     expect(sim("break", "multipaxos_read_without_quorum"), GREEN, r"(?s)the read is stale.*gives a client a stale read")
