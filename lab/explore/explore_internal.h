@@ -14,7 +14,7 @@
 #ifndef SYNOD_LAB_EXPLORE_EXPLORE_INTERNAL_H
 #define SYNOD_LAB_EXPLORE_EXPLORE_INTERNAL_H
 
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 #include "lab/explore/explore.h"
 #include "lab/explore/explore_intern.h"
 #include "lab/check/observer.h"

@@ -7,7 +7,7 @@
 #include "lab/play/play_timer.h"
 
 #include "base/mem.h"
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 #include "consensus/multipaxos/multipaxos.h"
 #include "consensus/paxos/paxos.h"
 #include "consensus/raft/raft.h"

@@ -2,7 +2,7 @@
  * test_border_contract.c - the log goes on from every engine under every engine
  * (docs/learn/configurations.md).
  */
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 #include "lab/support/test_signer.h"
 #include "tests/support/one_cluster.h"
 

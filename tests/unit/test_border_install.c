@@ -2,7 +2,7 @@
  * test_border_install.c - which labels of snapshots the consensus core believes, and what it keeps
  * when it installs one (docs/internals/state-transfer.md, "How it is installed").
  */
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 #include "tests/support/one_member.h"
 
 #define CHAIN(...)                                                                                 \

@@ -2,7 +2,7 @@
  * test_border_pull.c - what a node takes from a peer that lags or lies during a reconfiguration,
  * and what it gives to such a peer (docs/learn/configurations.md: C1 to C4, C10, C11).
  */
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 #include "tests/support/one_member.h"
 
 static struct stamp own_stamp(void)

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 #include "consensus/host/host_internal.h"
 
 enum { NODES = 3, FLYING_MAX = 4096, COMMANDS_MAX = 8192 };

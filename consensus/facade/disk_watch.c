@@ -5,7 +5,7 @@
  * nobody can do better: then timers wait for them, or no election and no slot would ever finish.
  */
 #include "base/mem.h"
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 
 enum {
     NOTABLE_PARTS = 16, /* of disk_stuck_us; the usual time-outs cover shorter writes */

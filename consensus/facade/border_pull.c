@@ -25,7 +25,7 @@
  * nodes that are ahead keep talking. Nodes of 1.0.0 know no streams, and send 0 for their ids.
  */
 #include "base/mem.h"
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 
 enum {
     EARLY_MAX = 256,         /* messages that wait for the next configuration */

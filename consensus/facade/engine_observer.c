@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 
 static struct engine *create(void)
 {

@@ -12,7 +12,7 @@
 
 #include "base/hash/hash.h"
 #include "base/mem.h"
-#include "consensus/consensus_internal.h"
+#include "consensus/facade/consensus_internal.h"
 
 static void keep(struct border *b, const struct stop_sign *sign)
 {
