@@ -1,13 +1,15 @@
 /*
  * consensus_internal.h - what the files of the facade share.
  *
- *     consensus.c     the calls of consensus.h, and the output of engines
- *     disk_watch.c    slow and hanging disks
- *     border.c        one configuration ends and the next begins
- *     border_pull.c   how a node gets the entries that no engine sends it
+ *     facade/consensus.c        the calls of consensus.h
+ *     facade/engine_services.c  the calls of engine.h
+ *     facade/engine_table.c     the engines that a program knows
+ *     facade/disk_watch.c       slow and hanging disks
+ *     facade/border_pull.c      how a node gets the entries that no engine sends it
+ *     membership/border.c       one configuration ends and the next begins
  */
-#ifndef SYNOD_CONSENSUS_CONSENSUS_INTERNAL_H
-#define SYNOD_CONSENSUS_CONSENSUS_INTERNAL_H
+#ifndef SYNOD_CONSENSUS_FACADE_CONSENSUS_INTERNAL_H
+#define SYNOD_CONSENSUS_FACADE_CONSENSUS_INTERNAL_H
 
 #include "consensus/engine.h"
 
