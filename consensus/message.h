@@ -3,8 +3,11 @@
  * message.
  *
  * One struct serves Paxos, Multi-Paxos and Raft, so that transport, trace, simulator and wire
- * format know a single shape; docs/learn/engines.md says which fields each message type uses. Not
- * here: the bytes on the wire (proto/wire_peer).
+ * format know a single shape. What a field means depends on the type, so the engines use a struct
+ * for each message instead. In the source tree, these files map those structs to the fields:
+ * consensus/raft/raft_messages.c, consensus/roles/paxos_messages.c,
+ * consensus/facade/pull_messages.c and kv/replica/core/replica_messages.c. Not here: the bytes on
+ * the wire (proto/wire_peer).
  */
 #ifndef SYNOD_CONSENSUS_MESSAGE_H
 #define SYNOD_CONSENSUS_MESSAGE_H

@@ -9,15 +9,7 @@
  *                  <----- STOP_SIGN -----     if n has ended: the taker makes the write of C2
  *
  * A stream ends when it reaches the giver's commit index, and the engines take over. An observer
- * lives by this alone, so its stream stays open.
- *
- *     type         fields
- *     PULL         pos.index = commit; last = 1 from an observer; ctx = id of the stream, which
- *                  changes to start it again; reject: opens it; hint.index = last index that may
- *                  be sent, or 0 to close it
- *     PULL_REPLY   pos.index = index before the entries; ctx = configuration; hint.index = id of
- *                  the stream; reject: it is the last one
- *     PULL_OFFER   ctx = 0 from an engine, or the id of a stream with entries in flight
+ * lives by this alone, so its stream stays open. The messages are in pull_messages.h.
  *
  * A giver that gets no acknowledgement sends an empty reply as its probe (flow.h), and the taker
  * starts the stream again if that shows a gap. The probe may wait behind entries, so an offer tells
@@ -26,6 +18,7 @@
  */
 #include "base/mem.h"
 #include "consensus/facade/consensus_internal.h"
+#include "consensus/facade/pull_messages.h"
 
 enum {
     EARLY_MAX = 256,         /* messages that wait for the next configuration */
@@ -79,12 +72,7 @@ static struct consensus *facade_of(const struct engine *e)
 
 void consensus_add_stop_sign(const struct consensus *c, uint32_t number, struct message *m)
 {
-    const struct stop_sign *sign = consensus_stop_sign(c, number);
-    uint8_t bytes[STOP_SIGN_SIZE_MAX];
-    const struct entry entry = {sign->index, sign->epoch,
-                                value_new_config(bytes_of(bytes, stop_sign_encode(sign, bytes)))};
-    message_add_entry(m, &entry);
-    value_unref(entry.value);
+    stop_sign_message_add(m, consensus_stop_sign(c, number));
 }
 
 uint64_t consensus_last_epoch(const struct consensus *c, uint32_t number)
@@ -98,9 +86,7 @@ uint64_t consensus_last_epoch(const struct consensus *c, uint32_t number)
 static void tell(struct consensus *c, struct border_peer *peer)
 {
     struct engine *e = c->engine;
-    struct message *m = message_new(MSG_STOP_SIGN, peer->id);
-    consensus_add_stop_sign(c, peer->number, m);
-    engine_send_now(e, m);
+    engine_send_now(e, stop_sign_message_pack(peer->id, consensus_stop_sign(c, peer->number)));
     peer->tell_us = e->now_us + e->options.resend_us;
 }
 
@@ -130,7 +116,7 @@ void border_announce(struct consensus *c)
 void engine_offer(struct engine *e, uint32_t to)
 {
     engine_mark(e, MARK_BORDER_OFFERED);
-    engine_send_now(e, message_new(MSG_PULL_OFFER, to));
+    engine_send_now(e, pull_offer_pack(to, (struct pull_offer){.stream = 0}));
 }
 
 /* Below this index all entries of the configuration are chosen, and none is its stop-sign. */
@@ -158,17 +144,16 @@ static void stream_close(struct consensus *c, struct pull_stream *s)
 }
 
 /* A reply, still without entries, that follows what the peer was sent. */
-static struct message *reply_new(const struct consensus *c, const struct border_peer *peer)
+static struct pull_reply next_reply(const struct consensus *c, const struct border_peer *peer)
 {
-    struct message *m = message_new(MSG_PULL_REPLY, peer->id);
-    m->ctx = peer->number;
-    m->epoch = consensus_last_epoch(c, peer->number);
-    m->pos.index = peer->stream.sent;
-    m->hint.index = peer->stream.id;
-    /* A taker of 1.0.0 pulls on up to here. */
-    m->last =
-        peer->number < c->border.count ? end_of(c, peer->number) : log_mem_first(c->engine->log);
-    return m;
+    bool ended = peer->number < c->border.count;
+    return (struct pull_reply){
+        .configuration = peer->number,
+        .epoch = consensus_last_epoch(c, peer->number),
+        .prev_index = peer->stream.sent,
+        .stream = peer->stream.id,
+        .pull_until = ended ? end_of(c, peer->number) : log_mem_first(c->engine->log),
+    };
 }
 
 /* The payload bytes of the next reply. */
@@ -186,28 +171,29 @@ static void give(struct consensus *c, struct border_peer *peer, const struct ent
     struct pull_stream *s = &peer->stream;
     uint64_t end = end_of(c, peer->number);
     uint64_t room = reply_room(e, s);
-    struct message *m = reply_new(c, peer);
+    struct pull_reply reply = next_reply(c, peer);
+    struct entry_run *run = &reply.entries;
     for (uint32_t i = 0; i < count; i++) {
-        message_add_entry(m, &loaded[i]);
+        entry_run_add(run, &loaded[i]);
     }
     struct entry entry;
     uint64_t next = s->sent + count + 1;
-    while (next < end && next <= s->grant && m->entries_count < PULL_ENTRIES_MAX &&
+    while (next < end && next <= s->grant && run->count < PULL_ENTRIES_MAX &&
            log_entry(e->log, next, &entry) == OK &&
-           (m->entries_count == 0 || m->bytes + entry.value->bytes.size <= room)) {
-        message_add_entry(m, &entry);
+           (run->count == 0 || run->bytes + entry.value->bytes.size <= room)) {
+        entry_run_add(run, &entry);
         next++;
     }
-    ASSERT(m->entries_count > 0);
+    ASSERT(run->count > 0);
     s->sent = next - 1;
-    m->reject = next >= end && !s->endless;
+    reply.ends_stream = next >= end && !s->endless;
     if (s->id != 0) {
         s->heard_us = s->flow.count == 0 ? e->now_us : s->heard_us;
-        flow_sent(&s->flow, e->now_us, (struct flow_message){s->sent, m->bytes});
+        flow_sent(&s->flow, e->now_us, (struct flow_message){s->sent, run->bytes});
     } else if (next < end || peer->number == c->border.count) {
         stream_close(c, s); /* else the stop-sign follows */
     }
-    engine_send_now(e, m);
+    engine_send_now(e, pull_reply_pack(peer->id, reply));
 }
 
 static void load(struct consensus *c, struct pull_stream *s, uint64_t end)
@@ -253,26 +239,25 @@ static void stream_fill(struct consensus *c, struct border_peer *peer)
     }
 }
 
-static void on_pull(struct consensus *c, struct border_peer *peer, const struct message *m)
+static void on_pull(struct consensus *c, struct border_peer *peer, struct pull_request pull)
 {
     struct pull_stream *s = &peer->stream;
-    uint64_t commit = m->pos.index;
-    flow_acked(&s->flow, (struct flow_ack){.position = commit, .now_us = c->engine->now_us});
-    if (m->ctx != s->id && s->flow.count > 0) {
+    flow_acked(&s->flow, (struct flow_ack){.position = pull.commit, .now_us = c->engine->now_us});
+    if (pull.stream != s->id && s->flow.count > 0) {
         flow_lost(&s->flow);
         s->open = true;
     }
-    s->endless = m->last != 0;
-    s->open |= m->reject || m->ctx == 0 || s->endless;
-    s->id = m->ctx;
-    s->grant = m->ctx == 0 ? LOG_INDEX_MAX : m->hint.index;
+    s->endless = pull.observer;
+    s->open |= pull.opens || pull.stream == 0 || s->endless;
+    s->id = pull.stream;
+    s->grant = pull.stream == 0 ? LOG_INDEX_MAX : pull.grant;
     s->heard_us = c->engine->now_us;
     if (s->grant == 0) {
         flow_reset(&s->flow);
         stream_close(c, s);
     }
     if (s->flow.count == 0 && s->open) {
-        s->sent = commit; /* else the acknowledgement is below what was sent */
+        s->sent = pull.commit; /* else the acknowledgement is below what was sent */
     }
     stream_fill(c, peer);
 }
@@ -311,10 +296,8 @@ void border_pull_tick(struct consensus *c)
             stream_close(c, s);
             continue;
         }
-        struct message *offer = message_new(MSG_PULL_OFFER, peer->id);
-        offer->ctx = s->id;
-        engine_send_now(e, offer);
-        engine_send_now(e, reply_new(c, peer));
+        engine_send_now(e, pull_offer_pack(peer->id, (struct pull_offer){.stream = s->id}));
+        engine_send_now(e, pull_reply_pack(peer->id, next_reply(c, peer)));
     }
 }
 
@@ -364,7 +347,7 @@ static void on_behind(struct consensus *c, struct border_peer *peer, const struc
     }
     note_late(c, peer);
     if (m->type == MSG_PULL) {
-        on_pull(c, peer, m);
+        on_pull(c, peer, pull_request_of(m));
     } else if (c->engine->now_us >= peer->tell_us) {
         tell(c, peer);
     }
@@ -412,13 +395,11 @@ void engine_pull(struct engine *e, uint32_t from)
 }
 
 /* A pull that closes the stream, until the caller grants something. */
-static struct message *pull_new(struct consensus *c, uint32_t to)
+static struct pull_request closing_pull(struct consensus *c, uint32_t to)
 {
-    struct message *m = message_new(MSG_PULL, to);
-    m->pos.index = log_commit(c->engine->log);
-    m->last = c->engine->self_rank < 0 ? 1u : 0u;
-    m->ctx = peer_of(c, to)->gaps + 1;
-    return m;
+    return (struct pull_request){.commit = log_commit(c->engine->log),
+                                 .stream = peer_of(c, to)->gaps + 1,
+                                 .observer = c->engine->self_rank < 0};
 }
 
 /* Closes the stream of this node if another one sends the same entries. Returns whether it did. */
@@ -427,7 +408,7 @@ static bool refuse_second_stream(struct consensus *c, uint32_t node)
     if (!engine_pulls(c->engine) || c->border.source == node) {
         return false;
     }
-    engine_send_now(c->engine, pull_new(c, node));
+    engine_send_now(c->engine, pull_request_pack(node, closing_pull(c, node)));
     return true;
 }
 
@@ -456,55 +437,44 @@ void border_pull(struct consensus *c)
     if (c->border.giver == 0 || pull_waits(c) || !log_has_room(e->log, log_commit(e->log) + 1)) {
         return;
     }
-    struct message *m = pull_new(c, c->border.giver);
+    struct pull_request pull = closing_pull(c, c->border.giver);
     uint64_t kept = u64_min(log_applied(e->log), log_stable(e->log));
-    m->hint.index = u64_max(kept + u64_min(log_slots_max(e->log), UINT32_MAX), m->pos.index + 1);
-    m->reject = !c->border.acknowledges;
-    engine_send_after_write(e, m); /* so the disk sets the pace */
+    pull.grant = u64_max(kept + u64_min(log_slots_max(e->log), UINT32_MAX), pull.commit + 1);
+    pull.opens = !c->border.acknowledges;
+    /* After the write, so that the disk sets the pace. */
+    engine_send_after_write(e, pull_request_pack(c->border.giver, pull));
     c->border.pull_write = c->out.write_id + 1;
     c->border.giver = 0;
 }
 
-/* Do the entries follow m->pos without a gap? A stop-sign comes only with its signature. */
-static bool entries_follow(const struct message *m)
-{
-    for (uint32_t i = 0; i < m->entries_count; i++) {
-        if (m->entries[i].index != m->pos.index + 1 + i ||
-            m->entries[i].value->kind == VALUE_CONFIG) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* A reply of a stream that brings nothing: a probe, a repetition, or one after a gap. */
-static void on_no_progress(struct consensus *c, const struct message *m)
+static void on_no_progress(struct consensus *c, uint32_t from, struct pull_reply reply)
 {
-    struct border_peer *peer = peer_of(c, m->from);
-    if (m->hint.index != peer->gaps + 1) {
+    struct border_peer *peer = peer_of(c, from);
+    if (reply.stream != peer->gaps + 1) {
         return; /* the stream has started again since */
     }
-    peer->gaps += m->pos.index > log_commit(c->engine->log) ? 1 : 0;
-    acknowledge(&c->border, m->from);
+    peer->gaps += reply.prev_index > log_commit(c->engine->log) ? 1 : 0;
+    acknowledge(&c->border, from);
 }
 
 /* Goes on with the giver of this reply, and with no other for as long as it answers. */
-static void on_progress(struct consensus *c, const struct message *m)
+static void on_progress(struct consensus *c, uint32_t from, struct pull_reply reply)
 {
     const struct engine *e = c->engine;
     struct border *b = &c->border;
     uint64_t wait_us = 0;
-    if (m->hint.index != 0) {
-        acknowledge(b, m->from);
-        wait_us = m->reject ? 0 : e->options.election_us;
-    } else if (log_commit(e->log) < m->last || e->self_rank < 0) {
+    if (reply.stream != 0) {
+        acknowledge(b, from);
+        wait_us = reply.ends_stream ? 0 : e->options.election_us;
+    } else if (log_commit(e->log) < reply.pull_until || e->self_rank < 0) {
         /* A giver of 1.0.0 answers each pull with entries, so the next reply gets its time. */
-        open_stream(b, m->from);
+        open_stream(b, from);
         wait_us = u64_min(2 * (e->now_us - b->waited_us), engine_payload_timeout(e));
     } else {
         b->giver = 0;
     }
-    b->source = m->from;
+    b->source = from;
     b->source_us = e->now_us + wait_us;
     b->waited_us = e->now_us;
     for (uint32_t i = 0; i < peers_count(b); i++) {
@@ -513,48 +483,53 @@ static void on_progress(struct consensus *c, const struct message *m)
 }
 
 /* The giver says that entries of its stream are in flight. */
-static void on_stream_offer(struct consensus *c, const struct message *m)
+static void on_stream_offer(struct consensus *c, uint32_t from)
 {
-    if (!refuse_second_stream(c, m->from)) {
-        c->border.source = m->from;
+    if (!refuse_second_stream(c, from)) {
+        c->border.source = from;
         c->border.source_us = c->engine->now_us + c->engine->options.election_us;
-        acknowledge(&c->border, m->from);
+        acknowledge(&c->border, from);
     }
 }
 
+/* It takes the flat message, because it passes that on to the engine. */
 static void on_pull_reply(struct consensus *c, const struct message *m)
 {
     struct engine *e = c->engine;
+    const struct pull_reply reply = pull_reply_of(m);
     uint64_t commit = log_commit(e->log);
-    uint64_t last = m->pos.index + m->entries_count;
-    if (m->ctx == c->border.count && m->hint.index != 0) {
+    uint64_t last = reply.prev_index + reply.entries.count;
+    bool progress = reply.prev_index <= commit && last > commit;
+    if (reply.configuration != c->border.count) {
+        return;
+    }
+    if (reply.stream != 0) {
         if (refuse_second_stream(c, m->from)) {
             return;
         }
-        if (m->pos.index > commit || last <= commit) {
-            on_no_progress(c, m);
+        if (!progress) {
+            on_no_progress(c, m->from, reply);
         }
     }
-    if (m->ctx != c->border.count || m->pos.index > commit || last <= commit ||
-        !entries_follow(m) || !consensus_numbers_valid(c, m)) {
+    if (!progress || !pull_reply_valid(reply) || !consensus_numbers_valid(c, m)) {
         return;
     }
-    engine_mark(e, m->stamp.number > c->border.count + 1 ? MARK_BORDER_PULLED_FROM_AFAR
-                                                         : MARK_BORDER_PULLED);
+    engine_mark(e, reply.sender_configuration > c->border.count + 1 ? MARK_BORDER_PULLED_FROM_AFAR
+                                                                    : MARK_BORDER_PULLED);
     engine_trace(e, (struct trace_event){.kind = TRACE_PULLED,
                                          .from = m->from,
-                                         .epoch = m->epoch,
+                                         .epoch = reply.epoch,
                                          .index = commit + 1,
                                          .last = last});
     e->ops->step(e, m);
-    on_progress(c, m);
+    on_progress(c, m->from, reply);
 }
 
 static void on_stop_sign(struct consensus *c, const struct message *m)
 {
     struct engine *e = c->engine;
     struct stop_sign sign;
-    if (m->entries_count != 1 || stop_sign_decode(m->entries[0].value->bytes, &sign) != OK) {
+    if (stop_sign_message_of(m, &sign) != OK) {
         return;
     }
     struct configuration now;
@@ -589,8 +564,8 @@ static void on_ahead(struct consensus *c, const struct message *m)
         on_pull_reply(c, m);
     } else if (m->type == MSG_STOP_SIGN) {
         on_stop_sign(c, m);
-    } else if (m->type == MSG_PULL_OFFER && m->ctx != 0) {
-        on_stream_offer(c, m);
+    } else if (m->type == MSG_PULL_OFFER && pull_offer_of(m).stream != 0) {
+        on_stream_offer(c, m->from);
     }
     border_ask(c, m->from);
 }

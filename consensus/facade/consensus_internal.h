@@ -6,6 +6,7 @@
  *     facade/engine_table.c     the engines that a program knows
  *     facade/disk_watch.c       slow and hanging disks
  *     facade/border_pull.c      how a node gets the entries that no engine sends it
+ *     facade/pull_messages.c    the messages for that
  *     membership/border.c       one configuration ends and the next begins
  */
 #ifndef SYNOD_CONSENSUS_FACADE_CONSENSUS_INTERNAL_H

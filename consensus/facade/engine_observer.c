@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "consensus/facade/consensus_internal.h"
+#include "consensus/facade/pull_messages.h"
 
 static struct engine *create(void)
 {
@@ -36,14 +37,15 @@ static void step(struct engine *e, const struct message *m)
     struct hard_state hard = e->out->hard;
     uint64_t commit = log_commit(e->log);
     ASSERT(m->type == MSG_PULL_REPLY);
-    for (uint32_t i = 0; i < m->entries_count; i++) {
-        const struct entry *entry = &m->entries[i];
+    const struct pull_reply pulled = pull_reply_of(m);
+    for (uint32_t i = 0; i < pulled.entries.count; i++) {
+        const struct entry *entry = &pulled.entries.items[i];
         if (entry->index == log_commit(e->log) + 1 && log_choose(e->log, entry) == OK) {
             engine_write_entry(e, entry);
         }
     }
-    if (m->epoch > hard.epoch) {
-        hard = (struct hard_state){.epoch = m->epoch};
+    if (pulled.epoch > hard.epoch) {
+        hard = (struct hard_state){.epoch = pulled.epoch};
     }
     hard.commit = log_commit(e->log);
     engine_write_hard(e, &hard);
