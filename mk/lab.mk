@@ -29,6 +29,15 @@ build/tests/engines/%.c: tests/engines/%.c
 	@sed -E -e '1i#line 1 "$<"' -e 's,"tests/support/,"lab/support/,' \
 	  -e 's,"consensus/(acceptor|learner|accept_queue)\.h,"consensus/roles/\1.h,' $< > $@
 
+# A copy of the template of release 1.8.0 must keep working. It joins the programs of the broken copies.
+OLD_COPY_PROGRAMS := $(OUT)/broken/synod-sim $(OUT)/broken/tests/contract/test_engine_contract
+RUN_BY_test_old_template.py := $(OLD_COPY_PROGRAMS)
+$(OLD_COPY_PROGRAMS): $(OBJ)/$(OUT)/broken/old-copy.o
+$(OUT)/broken/old-copy.c: tests/releases/template-1.8.0.txt
+	@mkdir -p $(@D)
+	@cp $< $@
+-include $(OBJ)/$(OUT)/broken/old-copy.d
+
 SRC_lab := $(filter-out %_wasm.c $(LEFT_OUT) $(SHIM_SRC) $(OWN_SRC),$(call below,lab,*.c))
 OBJ_lab := $(SRC_lab:%.c=$(OBJ)/%.o)
 LAB_LIBRARIES := $(OUT)/liblab.a $(LIBRARIES)

@@ -1,2 +1,2 @@
 # P3: a value counts as chosen when one node has accepted it.
-s/answers(n, m, ACCEPTING) && count(n, &n->yes, m)/answers(n, m, ACCEPTING)/
+/^static void on_accepted/,/^}/s/if (count(n, &n->yes, from))/if (from != 0)/

@@ -1,2 +1,2 @@
 # P6: the proposer keeps the client's value, whatever the promises report.
-s/if (m->entries_count > 0 && /if (n->own == NULL \&\& m->entries_count > 0 \&\& /
+s/if (promise.accepted.count > 0 && /if (n->own == NULL \&\& promise.accepted.count > 0 \&\& /
