@@ -1,5 +1,6 @@
 /*
- * message_trace.h - what a diagram says about a message, in a real node and in the simulator.
+ * message_trace.h - what a diagram says about a message, in a real node, in the simulator and in
+ * the playground.
  *
  * The fields of a trace event are stable, and lack the slots of some messages and all refusals.
  */
@@ -25,7 +26,10 @@ struct message_slots {
 /* Returns the slots that the message is about. */
 struct message_slots message_slots(const struct message *m);
 
-/* Returns "refused" if the message refuses a request, and otherwise NULL. */
+/* Whether the message is an answer that refuses its request. */
+bool message_refuses(const struct message *m);
+
+/* Returns what the name of the message leaves unsaid: "refused", "values withheld", or NULL. */
 const char *message_remark(const struct message *m);
 
 #endif

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "kv/replica/message_trace.h"
 #include "lab/explore/explore_internal.h"
 #include "lab/support/own_engine.h"
 
@@ -51,7 +52,7 @@ static void message_text(const struct explorer *x, const struct ex_message *sent
 {
     const struct message *m = sent->message;
     PUT(out, "%s %u->%u%s epoch ", message_name(m->type), m->from, m->to,
-        m->reject ? " REJECT" : "");
+        message_refuses(m) ? " REJECT" : "");
     epoch_text(x, m->epoch, out);
     if (m->pos.index != 0) {
         PUT(out, " pos %llu:", llu(m->pos.index));

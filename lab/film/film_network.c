@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/replica/message_trace.h"
 #include "lab/film/film_internal.h"
 
 struct letter {
@@ -86,7 +87,7 @@ void film_sent(void *film, const struct message *m, uint64_t send_us, uint64_t a
                 : link->cut                            ? "the link is cut"
                 : f->sim->nodes[m->to].replica == NULL ? "it is down"
                                                        : "the network loses it",
-        .reject = m->reject,
+        .reject = message_refuses(m),
         .idle = idle,
         .doomed = arrive_us == 0,
     };

@@ -11,7 +11,7 @@ static const char *message_kind(const struct diagram_event *e)
 {
     const char *name = message_name(e->message);
     size_t size = strlen(name);
-    if (e->reject || e->message == MSG_PAXOS_NACK) {
+    if (e->reject) {
         return "refuse";
     }
     switch (e->message) {

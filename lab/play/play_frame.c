@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/text/json.h"
+#include "kv/replica/message_trace.h"
 #include "lab/play/play_internal.h"
 #include "lab/support/own_engine.h"
 
@@ -180,7 +181,7 @@ static void message(struct json *j, const struct play *p, const struct test_pack
     text(j, "type", message_name(m->type));
     epoch(j, p, "epoch", m->epoch);
     text(j, "words", words);
-    json_bool(j, "reject", m->reject);
+    json_bool(j, "reject", message_refuses(m));
     json_u64(j, "sent", packet->sent_us);
     json_u64(j, "due", packet->at_us);
     json_u64(j, "index", play_span_of(m).first);

@@ -5,7 +5,10 @@
 
 #include <string.h>
 
+#include "consensus/raft/raft_messages.h"
+#include "consensus/roles/paxos_messages.h"
 #include "kv/cli/trace/beats.h"
+#include "lab/support/own_engine.h"
 
 static bool is_heartbeat(uint8_t type)
 {
@@ -22,6 +25,21 @@ bool play_is_beat(uint8_t type)
     return message_is_beat(type);
 }
 
+/* Returns the round of reads that a heartbeat or its answer carries, or 0. */
+static uint64_t read_round(const struct message *m)
+{
+    switch (m->type) {
+    case MSG_RAFT_HEARTBEAT:
+        return raft_heartbeat_of(m).read_round;
+    case MSG_RAFT_HEARTBEAT_REPLY:
+        return raft_heartbeat_reply_of(m).read_round;
+    case MSG_PAXOS_HEARTBEAT:
+        return own_engine_kin(m->engine) == ENGINE_PAXOS ? 0 : multi_heartbeat_of(m).read_round;
+    default:
+        return multi_heartbeat_reply_of(m).read_round;
+    }
+}
+
 /* Heartbeats and their answers are idle, but for the first that carry a new round of reads. */
 bool play_tally_sent(struct play_tally *t, const struct message *m, bool reads)
 {
@@ -29,8 +47,8 @@ bool play_tally_sent(struct play_tally *t, const struct message *m, bool reads)
     bool idle = play_is_beat(m->type);
     if (is_heartbeat(m->type) || is_echo(m->type)) {
         uint64_t *round = is_echo(m->type) ? &from->echo[m->to] : &from->round[m->to];
-        idle = !reads || m->ctx == 0 || m->ctx == *round;
-        *round = m->ctx;
+        idle = !reads || read_round(m) == 0 || read_round(m) == *round;
+        *round = read_round(m);
     }
     if (m->type == MSG_PAXOS_PREPARE || m->type == MSG_PAXOS_ACCEPT) {
         from->accepting = m->type == MSG_PAXOS_ACCEPT;

@@ -10,6 +10,9 @@
 #include "base/mem.h"
 #include "consensus/consensus.h"
 #include "consensus/mark.h"
+#include "consensus/raft/raft_messages.h"
+#include "consensus/roles/paxos_messages.h"
+#include "kv/replica/message_trace.h"
 #include "lab/support/own_engine.h"
 
 void play_epoch_text(uint8_t engine, uint64_t epoch, char text[PLAY_EPOCH_SIZE])
@@ -187,57 +190,66 @@ void play_event_text(const struct trace_event *e, const char *value, char text[P
 
 struct play_span play_span_of(const struct message *m)
 {
-    switch (m->type) {
-    case MSG_RAFT_APPEND_REPLY:
-        return (struct play_span){m->reject ? 0 : m->last, m->reject ? 0 : m->last};
-    case MSG_PAXOS_PREPARE:
-    case MSG_PAXOS_PROMISE:
-        return (struct play_span){m->pos.index, own_engine_kin(m->engine) == ENGINE_PAXOS
-                                                    ? m->last
-                                                    : m->pos.index};
-    case MSG_PAXOS_ACCEPTED:
-    case MSG_PAXOS_CHOSEN:
-        if (m->entries_count == 0) {
-            return (struct play_span){m->pos.index, m->last};
-        }
-        break;
-    default:
-        break;
+    const struct entry_run entries = entry_run_of(m);
+    if (m->type == MSG_PAXOS_PREPARE || m->type == MSG_PAXOS_PROMISE) {
+        const struct message_slots slots = message_slots(m);
+        bool ranged = own_engine_kin(m->engine) == ENGINE_PAXOS;
+        return (struct play_span){slots.first, ranged ? slots.last : slots.first};
     }
-    return m->entries_count == 0
-               ? (struct play_span){0, 0}
-               : (struct play_span){m->entries[0].index, m->entries[m->entries_count - 1].index};
+    if (entries.count > 0) {
+        return (struct play_span){entries.items[0].index, entries.items[entries.count - 1].index};
+    }
+    if (m->type == MSG_RAFT_APPEND_REPLY && append_reply_of(m).success) {
+        return (struct play_span){append_reply_of(m).match_index, append_reply_of(m).match_index};
+    }
+    if (m->type == MSG_PAXOS_ACCEPTED ||
+        (m->type == MSG_PAXOS_CHOSEN && chosen_form_of(m) == FORM_CHOSEN_SLOTS)) {
+        return (struct play_span){message_slots(m).first, message_slots(m).last};
+    }
+    return (struct play_span){0, 0};
+}
+
+static void add_candidate(uint64_t term, struct log_pos last_log, struct buf *b)
+{
+    ERR_IGNORE(buf_printf(b,
+                          " (term %" PRIu64 ", lastLogIndex %" PRIu64 ", lastLogTerm %" PRIu64 ")",
+                          epoch_local(term), last_log.index, epoch_local(last_log.epoch)));
+}
+
+static void add_vote(uint64_t term, bool granted, struct buf *b)
+{
+    ERR_IGNORE(buf_printf(b, " (term %" PRIu64 ")%s", epoch_local(term), granted ? ": yes" : ""));
 }
 
 /* Appends the arguments of a Raft message in brackets, under their names in the paper's figure 2.
  * Other messages get nothing. */
 static void add_raft_arguments(const struct message *m, struct buf *b)
 {
-    uint64_t term = epoch_local(m->epoch);
-    uint64_t log_term = epoch_local(m->pos.epoch);
-    switch (m->type) {
-    case MSG_RAFT_PREVOTE:
-    case MSG_RAFT_VOTE:
-        ERR_IGNORE(
-            buf_printf(b, " (term %" PRIu64 ", lastLogIndex %" PRIu64 ", lastLogTerm %" PRIu64 ")",
-                       term, m->pos.index, log_term));
-        break;
-    case MSG_RAFT_PREVOTE_REPLY:
-    case MSG_RAFT_VOTE_REPLY:
-        ERR_IGNORE(buf_printf(b, " (term %" PRIu64 ")%s", term, m->reject ? "" : ": yes"));
-        break;
-    case MSG_RAFT_APPEND:
+    if (m->type == MSG_RAFT_PREVOTE) {
+        add_candidate(prevote_of(m).next_term, prevote_of(m).last_log, b);
+    } else if (m->type == MSG_RAFT_VOTE) {
+        const struct request_vote args = request_vote_of(m);
+        add_candidate(args.term, (struct log_pos){args.last_log_index, args.last_log_term}, b);
+    } else if (m->type == MSG_RAFT_PREVOTE_REPLY) {
+        add_vote(prevote_reply_of(m).term, prevote_reply_of(m).vote_granted, b);
+    } else if (m->type == MSG_RAFT_VOTE_REPLY) {
+        add_vote(vote_reply_of(m).term, vote_reply_of(m).vote_granted, b);
+    } else if (m->type == MSG_RAFT_APPEND) {
+        const struct append_entries args = append_entries_of(m);
         ERR_IGNORE(buf_printf(b, " (prevLogIndex %" PRIu64 ", prevLogTerm %" PRIu64 ")",
-                              m->pos.index, log_term));
-        break;
-    case MSG_RAFT_APPEND_REPLY:
-        if (!m->reject) {
-            ERR_IGNORE(buf_printf(b, ": success up to %" PRIu64, m->last));
-        }
-        break;
-    default:
-        break;
+                              args.prev_log_index, epoch_local(args.prev_log_term)));
+    } else if (m->type == MSG_RAFT_APPEND_REPLY && append_reply_of(m).success) {
+        ERR_IGNORE(buf_printf(b, ": success up to %" PRIu64, append_reply_of(m).match_index));
     }
+}
+
+/* Returns the words at the end of a message. A nack needs no "no", because its name says so. */
+static const char *ending(const struct message *m)
+{
+    if (m->type == MSG_PAXOS_NACK) {
+        return nack_is_withheld(m) ? ": values withheld" : "";
+    }
+    return message_refuses(m) ? ": no" : "";
 }
 
 void play_message_text(const struct message *m, struct play_labels labels,
@@ -273,7 +285,7 @@ void play_message_text(const struct message *m, struct play_labels labels,
         }
     }
     (void) snprintf(words, PLAY_TEXT_SIZE, "%.*s%s", (int) b.size, (const char *) b.data,
-                    m->reject ? ": no" : "");
+                    ending(m));
     buf_release(&b);
 }
 

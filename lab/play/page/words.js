@@ -30,15 +30,18 @@ const MESSAGE_WORDS = {
     timeout_now: ['elect', 'Take over from me: start an election now.'],
     fetch: ['log', 'Your log is newer than mine. Send me the entries I am missing, so that I can ' +
                    'run for leader.'],
-    fetch_reply: ['log answer', 'Here are the entries you are missing.', 'I have nothing for you.'],
+    fetch_reply: ['log answer', 'Here are the entries you are missing.'],
     commit_notice: ['commit', 'My commitIndex has advanced. You may apply the log up to there.'],
     prepare: ['elect', 'Phase 1: promise to refuse lower ballots, and tell me what you have ' +
         'accepted.'],
     promise: ['elect answer', 'I will refuse lower ballots; that is on my disk. If I have ' +
         'accepted a value, it comes with this message.'],
     accept: ['log', 'Phase 2: accept this value for this slot, under my ballot.'],
-    accepted: ['log answer', 'I have accepted your value. It is on my disk.'],
-    nack: ['refuse answer', 'No: I have promised a higher ballot, or I hear another leader.'],
+    accepted: ['log answer', 'I have accepted your value. It is on my disk.',
+        'My log has no room for more values now.'],
+    nack: ['elect answer', 'I refuse nothing, but a repeated prepare gets no values. Ask again ' +
+        'if my first answer has not reached you.',
+        'No: I have promised a higher ballot, or I hear another leader.'],
     chosen: ['commit', 'A majority has accepted these slots. Their values will never change.'],
     learn: ['commit', 'I have missed some decisions. Which values were chosen for these slots?'],
     learn_reply: ['commit answer', 'These are the chosen values that you asked for.'],
@@ -80,6 +83,7 @@ const REPLY_LABELS = {
     prevote_reply: ['would vote', 'would not'],
     vote: ['vote granted', 'no vote'],
     append_reply: ['success', 'refused'],
+    nack: ['withheld', 'nack'],
 };
 
 /* What stands beside a message in the picture: usually the name with which its words begin. */
@@ -110,7 +114,7 @@ function engineTitle(engine) {
 function messageKind(message) {
     const [kind, yes, no] = MESSAGE_WORDS[message.type] ?? ['log', ''];
     const [family, answer] = kind.split(' ');
-    const refusal = message.reject || family === 'refuse';
+    const refusal = message.reject;
     return {
         family: refusal ? 'refuse' : family === 'idle' && !message.idle ? 'ask' : family,
         answer: answer !== undefined,
