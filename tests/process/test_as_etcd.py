@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from as_etcd import flags_of, link, peer_url, start_member, words
 from cgroups import MIB
 from commands import etcdctl
 from etcd_flags import flag_table
@@ -27,34 +28,8 @@ ESTABLISHED = "established TCP streaming connection with remote peer"
 REMOVED = "the member has been permanently removed from the cluster"
 
 
-def peer_url(n):
-    return f"http://{n.host}:{n.peer_port}"
-
-
-def flags_of(n, scheme="http"):
-    return {
-        "name": n.name,
-        "data-dir": n.data_dir,
-        "listen-client-urls": f"{scheme}://{n.endpoint}",
-        "advertise-client-urls": f"{scheme}://{n.endpoint}",
-        "listen-peer-urls": peer_url(n),
-        "initial-advertise-peer-urls": peer_url(n),
-    }
-
-
-def words(flags):
-    return [f"--{name}={value}" for name, value in flags.items()]
-
-
 def variables(flags):
     return {"ETCD_" + name.upper().replace("-", "_"): value for name, value in flags.items()}
-
-
-def link(c):
-    path = Path(c.dir, "etcd")
-    if not path.exists():
-        path.symlink_to(os.path.abspath(SYNOD))
-    return str(path)
 
 
 def post(n, path, body, context=None):
@@ -496,11 +471,6 @@ def test_optional_certificates_draw_a_warning_while_auth_is_off():
         c[1].says("leads")
         post(c[1], "auth/authenticate", {"name": "root", "password": "secret"}, context)
         assert warning not in c[1].log()
-
-
-def start_member(c, n, *more):
-    members = ",".join(f"{m.name}={peer_url(m)}" for m in c.nodes.values())
-    n.spawn([link(c), *words(flags_of(n)), f"--initial-cluster={members}", *more])
 
 
 @pytest.mark.parametrize(("size", "warns"), [(2 * MIB, False), (32 * MIB, True), (10**9, True)])

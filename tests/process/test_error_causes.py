@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from commands import wait_refusal
+from as_etcd import start_as_etcd
+from commands import text_of, wait_refusal
 from local_shell import shell_in
 from lying_proxy import Proxy, RefusalError
 from shim import start_with_shims
@@ -17,18 +18,6 @@ from synod_cluster import LOCAL, OK, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster, 
 
 CHANGED = "this command began with cluster"
 OUT_OF_RANGE = 11
-
-
-def text_of(result):
-    return (result.stdout + result.stderr).decode()
-
-
-def start_as_etcd(node, members, *flags):
-    client, peer = f"http://{node.endpoint}", f"http://{node.host}:{node.peer_port}"
-    initial = ",".join(f"{n.name}=http://{n.host}:{n.peer_port}" for n in members)
-    node.spawn([SYNOD, "etcd", f"--name={node.name}", f"--data-dir={node.data_dir}", f"--initial-cluster={initial}",
-                f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
-                f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}", *flags])  # fmt: skip
 
 
 # ---- Separate stores

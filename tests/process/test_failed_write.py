@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
+from archiver import Archiver
 from commands import said
+from disk_damage import BLOCK, HEADER, SECTOR, append_hole, write_ahead_file
 from fault_table import post
 from file_errors import FileErrors
+from repairing import files, plan, repair
 from synod_cluster import LOCAL, OK, ROOT, Cluster, synod, wait_for
-from test_archive import Archiver
-from test_passing_trouble import DISK_ERROR, Troubled
-from test_repair import files, plan, repair
+from troubled_cluster import DISK_ERROR, Troubled
 
-SECTOR, BLOCK, HEADER = 512, 32768, 7
 REMOUNT = "stop the unit first, then unmount, check and mount"
 KEYS = {f"k{i:02}": f"<{i}>" * 100 for i in range(24)}
 
@@ -41,17 +41,6 @@ def fill(c):
 
 def has_keys(c):
     return c.cli("get", "k", "--prefix", "--print-value-only").stdout.decode().split() == [*KEYS.values()]
-
-
-def write_ahead_file(node, database):
-    return max(node.files(f"{database}/*.log"))
-
-
-def append_hole(node, database):
-    """Adds a record of which only the end has reached the disk."""
-    path = write_ahead_file(node, database)
-    with path.open("ab") as file:
-        file.write(bytes(2 * SECTOR - path.stat().st_size % SECTOR) + b"the end of a record")
 
 
 def rot_last_record(node, database):

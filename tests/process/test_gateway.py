@@ -1,8 +1,6 @@
 """etcd's JSON gateway on the client port: calls, streams, errors, and clients that misbehave."""
 
-import base64
 import contextlib
-import http.client
 import json
 import shutil
 import signal
@@ -12,18 +10,8 @@ import threading
 
 import pytest
 from console import CLUSTER, blocks, console
-from synod_cluster import PATIENCE, Cluster, Skip, wait_for
-
-
-def b64(data):
-    return base64.b64encode(data.encode() if isinstance(data, str) else data).decode()
-
-
-def request(path, body, headers=""):
-    """The bytes of a request. body None: chunks follow."""
-    body = json.dumps(body).encode() if isinstance(body, dict) else body
-    framing = "Transfer-Encoding: chunked" if body is None else f"Content-Length: {len(body)}"
-    return f"POST /v3/{path} HTTP/1.1\r\nHost: x\r\n{framing}\r\n{headers}\r\n".encode() + (body or b"")
+from gateway_calls import answer, b64, post, request, send
+from synod_cluster import Cluster, Skip, wait_for
 
 
 def chunk(message):
@@ -31,26 +19,8 @@ def chunk(message):
     return b"%x\r\n%s\r\n" % (len(text), text)
 
 
-def send(node, data):
-    s = socket.create_connection((node.host, node.client_port), timeout=PATIENCE)
-    s.sendall(data)
-    return s
-
-
-def answer(s):
-    r = http.client.HTTPResponse(s)
-    r.begin()
-    return r
-
-
 def rest(s):
     return b"".join(iter(lambda: s.recv(1 << 20), b""))
-
-
-def post(node, path, body, headers=""):
-    with send(node, request(path, body, headers)) as s:
-        r = answer(s)
-        return r.status, json.load(r)
 
 
 def call(node, path, **body):

@@ -1,19 +1,18 @@
 # run-tests: long
 """DIR/heads, by which the start of a large state in format 4 skips its values (docs/internals/storage-format.md)."""
 
-import hashlib
 import json
 import re
 import shutil
 import subprocess
 from pathlib import Path
 
+from disk_damage import append_hole
 from load import BENCH
-from synod_cluster import OK, Cluster, synod, wait_for
-from test_failed_write import append_hole
+from stopped_nodes import do, start_in_format_4
+from synod_cluster import Cluster, wait_for
 
 VALUE_BYTES, KEYS = 500_000, 700
-LONG_S = 600  # One call converts the whole state, which takes hundreds of syncs.
 MISFIT = "does not match the state"
 
 
@@ -22,28 +21,9 @@ def put(c, count):
     subprocess.run([BENCH, "put", "--endpoints", c[1].endpoint, *flags.split()], capture_output=True, check=True)
 
 
-def do(c, *words):
-    done = synod(*words, "--endpoints", c[1].endpoint, "--timeout", f"{LONG_S}s", timeout=LONG_S + 5)
-    assert done.returncode == OK, done
-    return done.stdout
-
-
 def contents(c):
     """All that the index knows."""
     return json.loads(do(c, "get", "", "--prefix", "--keys-only", "-w", "json"))["kvs"], c.status()[1]["dbSizeInUse"]
-
-
-def start_in_format_4(c):
-    """A restored cluster has the format that its backup names."""
-    backup = Path(c.dir, "backup")
-    with Cluster(nodes=1) as empty:
-        empty.start()
-        do(empty, "snapshot", "save", backup)
-    body = re.sub(rb"cluster format: \d", b"cluster format: 4", backup.read_bytes()[:-32])
-    backup.write_bytes(body + hashlib.sha256(body).digest())
-    done = synod("snapshot", "restore", backup, "--node", "1", "--config", c.config_path, "--data-dir", c[1].data_dir)
-    assert done.returncode == OK, done
-    c.start()
 
 
 def restart_reads_values(c, meanwhile=lambda: None):

@@ -10,32 +10,16 @@ import subprocess
 from pathlib import Path
 
 from commands import when_ready
+from healing import FAST, back, damage
 from slow_machine import scaled, within
 from synod_cluster import (LOCAL, OK, PATIENCE, PORT_IN_USE, SYNOD, USAGE, Cluster, Node, Skip,
                            free_ports, synod, wait_for)
-
-FAST = {"timing": {"election_ms": 200, "gossip_ms": 50, "reconnect_max_ms": 100}}
 
 
 def begin(c):
     c.start()
     c.put("old", "kept")
     wait_for(lambda: all(c[i].files("members") for i in c.ids), "the cards")
-
-
-def damage(node):
-    node.kill()
-    with open(node.files("log/SEGMENTS")[0], "w", encoding="utf-8") as f:
-        f.write("evidence")
-
-
-def back(c, node, new_id):
-    """It votes under the new id, and has the data."""
-    c[1].says(f"node {new_id} ({node.name}) is promoted")
-    c.wait_ready(node.id)
-    assert c.status()[node.id]["header"]["member_id"] == new_id
-    assert c.get("old", node=node.id) == "kept"
-    c.wait_equal()
 
 
 def refused(flags, *words, code=LOCAL):

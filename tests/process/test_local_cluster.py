@@ -7,6 +7,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+from commands import refused
 from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, USAGE, Cluster, LocalCluster, free_ports, synod, wait_for
 
 
@@ -24,12 +25,6 @@ def faults(node):
 
 def link(node, peer):
     return post(node, "live/look")["known"]["members"][peer - 1]
-
-
-def refused(c, words, code, text):
-    result = synod("cluster", *words.split(), "--dir", c.dir)
-    assert result.returncode == code, result
-    assert text in result.stderr.decode(), result
 
 
 def status(c):

@@ -8,9 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from commands import when_ready
+from commands import refused, when_ready
 from synod_cluster import CALL_TIMEOUT, LOCAL, OK, REFUSED, SYNOD, LocalCluster, free_ports, synod, wait_for
-from test_local_cluster import refused
 
 
 def member(c, *words):

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from archiver import QUICK, Archiver, observe, put, state_at
 from commands import Newcomer, log_stores
+from disk_damage import PRELOAD
 from synod_cluster import Cluster, wait_for
-from test_archive import QUICK, Archiver, observe, put, state_at
-from test_unreadable import PRELOAD
 
 NEEDLE = random.Random("needle").randbytes(32).hex()
 ENGINES = ["raft", *(pytest.param(engine, marks=pytest.mark.long) for engine in ("multipaxos", "paxos"))]

@@ -7,13 +7,9 @@ import resource
 
 import pytest
 
+from stopped_nodes import SETTINGS
 from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, Cluster, synod, wait_for
 
-SETTINGS = {
-    "timing": {"election_ms": 300, "gossip_ms": 50},
-    "limits": {"log_keep_entries": 8},
-    "storage": {"flush_ms": 20, "reserve": "false"},
-}
 KEYS = 24
 
 

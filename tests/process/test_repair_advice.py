@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from commands import log_stores, said
+from repairing import FAST, plan, repair
 from synod_cluster import OK, REFUSED, Cluster, synod
-from test_repair import FAST, plan, repair
 
 KEYS = 8
 

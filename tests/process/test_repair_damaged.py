@@ -4,8 +4,8 @@ import shutil
 from pathlib import Path
 
 from commands import said
+from repairing import FAST, files, grow, plan, planned, repair
 from synod_cluster import LOCAL, OK, REFUSED, Cluster, synod, wait_for
-from test_repair import FAST, files, grow, plan, planned, repair
 
 KEYS = 12
 

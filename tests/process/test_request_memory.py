@@ -2,9 +2,9 @@
 
 import subprocess
 
+from as_etcd import start_member
 from cgroups import MIB, LimitedCluster
 from synod_cluster import OK, SYNOD
-from test_as_etcd import start_member
 
 
 def test_a_lifted_request_limit_keeps_a_node_within_its_memory():

@@ -5,7 +5,6 @@
 """
 
 import contextlib
-import json
 import os
 import random
 import select
@@ -13,52 +12,17 @@ import shutil
 import signal
 import socket
 import statistics
-import subprocess
 import threading
 import time
 
-from load import BENCH, Load, check
+from left_behind import AWAY, LONG, MB, SIZE, bench, cluster, leave_behind, metric
+from load import Load, check
 from small_disk import Disk
-from synod_cluster import (CALL_TIMEOUT, LOCAL, OK, PATIENCE, Cluster, Node, Skip, free_ports,
-                           synod, wait_for)
+from synod_cluster import LOCAL, OK, Cluster, Skip, free_ports, synod, wait_for
 
-MB = 1000 * 1000
-SIZE = int(os.environ.get("SNAPSHOT_MB", 3)) * MB
 KILLS = int(os.environ.get("SNAPSHOT_KILLS", 2))
-LONG = PATIENCE + SIZE / MB
-VALUE_SIZE = 4000
-AWAY = 3
 RECEIVED = "synod_snapshot_received_bytes"
 SENDER = "synod_snapshot_sender"
-metric = Node.metric
-
-
-def cluster(engine, rate=100 * MB):
-    return Cluster(engine=engine, sections={
-        "timing": {"election_ms": 300, "gossip_ms": 50},
-        "storage": {"reserve": "false"},
-        "limits": {"log_keep_bytes": max(1 << 20, SIZE // 100), "snapshot_bytes_per_second": rate}})
-
-
-def bench(c, *flags):
-    command = [BENCH, "put", "--endpoints", ",".join(c.endpoints[:2]), "-w", "json", "--timeout", CALL_TIMEOUT,
-               *flags]
-    return json.loads(subprocess.run(map(str, command), stdout=subprocess.PIPE, check=True).stdout)
-
-
-def leave_behind(c, size):
-    """Kills node AWAY. The others write so many bytes, and on until they have trimmed its entries."""
-    def write(size):
-        bench(c, "--total", size // VALUE_SIZE, "--value-size", VALUE_SIZE, "--clients", 64,
-              "--key-space", 10**9, "--seed", random.randrange(10**9))
-    c.kill(AWAY)
-    c.wait_ready(1, 2)
-    last = max(metric(c[i], "synod_log_last_index") for i in (1, 2))
-    write(size)
-    wait_for(lambda: all(metric(c[i], "synod_log_first_index") > last + 1 for i in (1, 2)) or
-             write(MB // 4), "the others to trim", LONG)
-    last = max(metric(c[i], "synod_log_last_index") for i in (1, 2))  # a snapshot is the state on disk
-    wait_for(lambda: all(metric(c[i], "synod_state_durable_index") >= last for i in (1, 2)), "their flush")
 
 
 def wait_received(c, size):

@@ -8,25 +8,11 @@ from pathlib import Path
 import pytest
 
 from commands import said
+from repairing import files, plan, repair
+from stopped_nodes import KEYS, SETTINGS, fill, has_keys, reset, start_in_format_4
 from synod_cluster import LOCAL, OK, USAGE, Cluster, synod, wait_for
-from test_heads import start_in_format_4
-from test_refused_start import SETTINGS
-from test_repair import files, plan, repair
 
-KEYS = {f"k{i:02}": f"<{i}>" * (1000 if i % 8 == 0 else 1) for i in range(24)}
 SAVE = "synod snapshot save FILE --data-dir DIR"
-
-
-def fill(c, keys):
-    """Leaves all nodes killed, with these keys in the write-ahead files of their states, and trimmed logs."""
-    c.start()
-    before = c[1].metric("etcd_server_proposals_applied_total")
-    for key, value in keys.items():
-        c.put(key, value)
-    c.wait_equal()
-    wait_for(lambda: c.cli("hash").returncode == OK, "the flush")
-    wait_for(lambda: all(c[i].metric("synod_log_first_index") > before + 4 for i in c.ids), "the trim")
-    c.kill()
 
 
 def prepared(nodes):
@@ -47,14 +33,6 @@ def three():
     yield from prepared(3)
 
 
-def reset(c):
-    c.kill()
-    c.restore_data(Path(c.dir, "saved"))
-    for path in Path(c.dir, "backup"), *(Path(c[i].log_path) for i in c.ids):
-        path.unlink(missing_ok=True)
-    return c
-
-
 def remove(node, *patterns):
     for pattern in patterns:
         assert node.files(pattern), pattern
@@ -68,11 +46,6 @@ def save(c, *flags, folder=None):
     assert files(c[1]) == before
     assert (result.returncode == OK) == Path(c.dir, "backup").exists() == (b"may lack" in result.stderr), result
     return result
-
-
-def has_keys(c, late=True):
-    assert c.cli("get", "k", "--prefix", "--print-value-only", node=1).stdout.decode().split() == [*KEYS.values()]
-    assert c.get("late23", node=1) == ("v" if late else None)
 
 
 def restores(c, late=True):

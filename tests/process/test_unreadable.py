@@ -8,46 +8,11 @@ from pathlib import Path
 import pytest
 
 from commands import log_stores
+from disk_damage import PRELOAD
+from repairing import files, planned
+from stopped_nodes import KEYS, SETTINGS, fill, has_keys, reset
 from synod_cluster import LOCAL, OK, Cluster, synod, wait_for
-from test_refused_start import SETTINGS
-from test_repair import files, planned
-from test_state_backup import KEYS, fill, has_keys, reset
 
-# One block of one file is bad, until the file is truncated. With BAD_ONCE, only its first read fails.
-PRELOAD = r"""
-#define _GNU_SOURCE
-#include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
-#include <sys/stat.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-static int over;
-static int bad(int fd, size_t size, off_t at) {
-    struct stat st, named;
-    off_t from = atol(getenv("BAD_AT")) / 4096 * 4096;
-    if (over || fstat(fd, &st) || stat(getenv("BAD_FILE"), &named) || st.st_ino != named.st_ino ||
-        st.st_dev != named.st_dev) return 0;
-    over = st.st_size == 0;
-    if (at >= st.st_size || at >= from + 4096 || at + (off_t) size <= from) return 0;
-    over = getenv("BAD_ONCE") != NULL;
-    errno = getenv("BAD_ERRNO") ? atoi(getenv("BAD_ERRNO")) : EIO;
-    return 1;
-}
-ssize_t read(int fd, void *p, size_t n) {
-    return bad(fd, n, lseek(fd, 0, SEEK_CUR)) ? -1 : syscall(SYS_read, fd, p, n);
-}
-ssize_t pread(int fd, void *p, size_t n, off_t at) { return bad(fd, n, at) ? -1 : syscall(SYS_pread64, fd, p, n, at); }
-ssize_t pread64(int fd, void *p, size_t n, off_t at) { return pread(fd, p, n, at); }
-ssize_t __pread_chk(int fd, void *p, size_t n, off_t at) { return pread(fd, p, n, at); }
-ssize_t pwrite(int fd, const void *p, size_t n, off_t at) {
-    return n < 4096 && bad(fd, n, at) ? -1 : syscall(SYS_pwrite64, fd, p, n, at);
-}
-int link(const char *from, const char *to) {
-    errno = EXDEV;
-    return getenv("NO_LINKS") ? -1 : linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
-}
-"""
 LATE = {f"late{i}": "." * 1000 for i in range(23)} | {"late23": "v"}
 
 

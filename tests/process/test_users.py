@@ -19,12 +19,12 @@ from pathlib import Path
 
 from commands import Newcomer, etcdctl, fails_with, intercept, relay, said, wait_refusal
 from console import CLUSTER, blocks, console
+from gateway_calls import answer, b64, post, request, send
+from healing import FAST, back, damage
+from left_behind import AWAY, bench, cluster, leave_behind
 from load import BENCH
 from slow_machine import scaled, within
 from synod_cluster import OK, PATIENCE, REFUSED, ROOT, SYNOD, USAGE, Cluster, Skip, synod, wait_for
-from test_gateway import answer, b64, post, request, send
-from test_heal import FAST, back, damage
-from test_snapshot import AWAY, bench, cluster, leave_behind
 
 DENIED, NOBODY, BAD_TOKEN = "permission denied", "user name is empty", "invalid auth token"
 MINE, THEIRS = {"key": b64("app/a")}, {"key": b64("top/secret")}

@@ -3,10 +3,10 @@
 import json
 from contextlib import closing, contextmanager
 
-from commands import said
+from as_etcd import start_as_etcd
+from commands import said, text_of
 from lying_proxy import Proxy
 from synod_cluster import CALL_TIMEOUT, OK, REFUSED, TIMED_OUT, Cluster, free_ports, synod, wait_for
-from test_error_causes import start_as_etcd, text_of
 
 
 @contextmanager

@@ -163,3 +163,13 @@ def relay(client, node, word, before=None, lose_answer=False):
                 (server if source is client else client).sendall(data)
             except ConnectionError:
                 return
+
+
+def text_of(result):
+    return (result.stdout + result.stderr).decode()
+
+
+def refused(c, words, code, text):
+    result = synod("cluster", *words.split(), "--dir", c.dir)
+    assert result.returncode == code, result
+    assert text in result.stderr.decode(), result
