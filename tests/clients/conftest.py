@@ -1,9 +1,11 @@
-"""The fixture of the cases that go_tests.go_cases makes."""
+"""The fixtures for real etcd, and for the cases that go_tests.go_cases makes."""
 
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+
+from real_etcd import etcd  # noqa: F401
 
 AT_ONCE = 4  # A Go test waits most of the time.
 

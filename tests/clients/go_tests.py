@@ -3,12 +3,10 @@
 pytest's -k chooses tests, and ENGINE the engine.
 """
 
-import fcntl
 import functools
 import os
 import re
 import select
-import shutil
 import socketserver
 import subprocess
 import threading
@@ -18,27 +16,10 @@ from collections import Counter
 import pytest
 
 from commands import Newcomer, done, wait_members
-from synod_cluster import OK, ROOT, Cluster, Skip, synod
+from synod_cluster import OK, ROOT, Cluster, synod
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-BUILT = os.path.join(ROOT, "build", "clients")
 ENGINES = os.environ.get("ENGINE", "").split() or ("raft", "multipaxos", "paxos")
-QUICKLY = ("-gcflags=all=-l -dwarf=false", "-ldflags=-s")  # there are 1,000 packages to compile
 VERDICTS = {"PASS": "passed", "FAIL": "failed", "SKIP": "skipped"}
-
-
-def build(name, folder, verb, *words):
-    """Runs `go VERB WORDS` in go/FOLDER; gives the path of the program."""
-    if not shutil.which("go"):
-        raise Skip("go is not in PATH; install Go 1.26 or later from https://go.dev/dl")
-    program = os.path.join(BUILT, name)
-    with open(__file__, "rb") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # else the scripts compile the same packages side by side
-        command = ["go", verb, "-buildvcs=false", *QUICKLY, "-o", program, *words]
-        if subprocess.run(command, cwd=os.path.join(HERE, "go", folder),
-                          env={"GOGC": "400", **os.environ}).returncode != 0:
-            pytest.fail(f"cannot build {name}: it needs Go 1.26 or later, and a Go module proxy")
-    return program
 
 
 def change_engine(cluster, engine):

@@ -8,18 +8,14 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from libraries import etcd_3_4, etcd_program, start_etcd, three_nodes
+from libraries import three_nodes
 
+from real_etcd import etcd_program, start_etcd
 from synod_cluster import OK, SYNOD, Cluster, free_ports, synod, wait_for
 from synod_sim import GREEN, RED, USAGE, expect, path, sim, write
 from verifier import Verifier
 
 CLIENTS = "clients 12 keys 4 rate 50 timeout 500ms retry 50%"
-
-
-@pytest.fixture(scope="module", params=["3.4", "3.7"])
-def etcd(request):
-    return etcd_3_4() if request.param == "3.4" else etcd_program("etcd")
 
 
 def contest(etcd, script, code=GREEN):

@@ -3,9 +3,11 @@
 SEED chooses the random sequences, and OPERATIONS their length on each engine.
 """
 
-from go_tests import build, go_cases
+from go_tests import go_cases
+from client_programs import build
+from real_etcd import etcd_program
 
 test_go = go_cases(build("go-differ", "differ", "test", "-c", "-vet=off"),
                    on_every_engine="TestRandom",
-                   ETCD=build("etcd", ".", "build", "go.etcd.io/etcd/server/v3"),
+                   ETCD=etcd_program("etcd"),
                    GOMAXPROCS="1", GOGC="400")  # one call at a time: more threads only spin

@@ -1,9 +1,9 @@
 """The table of commands against bad endpoints, on real etcd, which must never get a write twice."""
 
 import pytest
-from libraries import etcd_3_4, start_etcd
 
 from bad_endpoints import FAULTS, Table
+from real_etcd import etcd_3_4, start_etcd
 from synod_cluster import Cluster
 
 

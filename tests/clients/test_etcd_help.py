@@ -3,10 +3,8 @@
 import re
 import subprocess
 
-import pytest
-from libraries import etcd_3_4, etcd_program
-
 from etcd_flags import flag_table
+from real_etcd import etcd_program
 
 TABLE = {name: (fate, default) for fate, rows in flag_table().items() for names, _ in rows for name, default in names}
 # The help of etcd has no section for these.
@@ -25,9 +23,8 @@ def flags_in_help(program):
     return flags
 
 
-@pytest.mark.parametrize("program", [etcd_3_4, lambda: etcd_program("etcd")], ids=["3.4", "3.7"])
-def test_each_flag_has_a_row_and_none_for_security_or_durability_is_ignored(program):
-    flags = flags_in_help(program())
+def test_each_flag_has_a_row_and_none_for_security_or_durability_is_ignored(etcd):
+    flags = flags_in_help(etcd)
     assert not flags.keys() - TABLE.keys()
     guarded = {name for name, (section, _) in flags.items() if section in ("Security:", "Auth:", "Unsafe feature:")}
     assert {"--cert-file", "--auth-token", "--force-new-cluster"} < guarded

@@ -6,9 +6,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from libraries import BUILT, HERE, etcd_program
+from client_programs import BUILT, HERE
 from console import NETWORK, PLAIN_CLUSTER, SYSTEMD, blocks, console, localized
 from control_plane import programs
+from real_etcd import etcd_program
 from synod_cluster import ROOT, Skip
 
 for name in "etcd", "etcdctl", "etcdutl":

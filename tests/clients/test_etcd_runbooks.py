@@ -9,9 +9,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from libraries import etcd_3_4, etcd_program, need
 
+from client_programs import need
 from commands import curl, said
+from real_etcd import etcd_3_4, etcd_program
 from synod_cluster import LOCAL, OK, PATIENCE, SYNOD, USAGE, Cluster, synod, wait_for
 
 ETCD, ETCDUTL = etcd_program("etcd"), etcd_program("etcdutl")

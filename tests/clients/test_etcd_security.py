@@ -8,9 +8,9 @@ import ssl
 from pathlib import Path
 
 import pytest
-from libraries import etcd_program
 
 from certificates import CA, CERTIFICATES, LEAF, client_context, gets_in, issue_all, openssl, revoke
+from real_etcd import etcd_program
 from synod_cluster import OK, PATIENCE, SYNOD, Cluster, free_ports, synod, wait_for
 
 pytestmark = pytest.mark.needs("openssl")

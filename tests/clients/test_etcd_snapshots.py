@@ -9,21 +9,20 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from libraries import etcd_3_4, etcd_program
 
 from commands import curl, said
+from real_etcd import etcd_program, identity, spawn_etcd
 from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, Cluster, synod, wait_for
 
 ETCDCTL, ETCDUTL = etcd_program("etcdctl"), etcd_program("etcdutl")
 ROOT_USER = "--user=root:secret"
 
 
-@pytest.fixture(scope="module", params=["3.4", "3.7"])
-def release(request):
-    """Gives the server, and the program that restores its snapshots."""
-    if request.param == "3.7":
-        return etcd_program("etcd"), ETCDUTL
-    return etcd_3_4(), Path(etcd_3_4()).with_name("etcdctl")
+@pytest.fixture(scope="module")
+def release(etcd):
+    """Gives the server, and the program that restores its snapshots. That is etcdctl for 3.4, which has no etcdutl."""
+    etcdutl = Path(etcd).with_name("etcdutl")
+    return etcd, etcdutl if etcdutl.exists() else etcdutl.with_name("etcdctl")
 
 
 def ctl(node, *words, stdin="", code=0):
@@ -33,42 +32,14 @@ def ctl(node, *words, stdin="", code=0):
     return result.stdout + (result.stderr if code else "")
 
 
-def identity(node):
-    peer = f"http://{node.host}:{node.peer_port}"
-    return [
-        "--name=e",
-        f"--data-dir={node.data_dir}",
-        f"--initial-cluster=e={peer}",
-        f"--initial-advertise-peer-urls={peer}",
-    ]
-
-
-def listening(node):
-    return [
-        f"--listen-peer-urls=http://{node.host}:{node.peer_port}",
-        f"--listen-client-urls=http://{node.endpoint}",
-        f"--advertise-client-urls=http://{node.endpoint}",
-    ]
-
-
 @contextlib.contextmanager
-def etcd(release, snapshot=None, restore=(), flags=()):
+def serving(release, snapshot=None, restore=(), flags=()):
     with Cluster(nodes=1) as c:
         node = c[1]
         if snapshot:
             for words in ["status"], ["restore", *identity(node), *restore]:
                 subprocess.run([release[1], "snapshot", *words, snapshot], check=True, capture_output=True)
-        node.spawn(
-            [
-                release[0],
-                *identity(node),
-                "--bcrypt-cost=4",
-                "--heartbeat-interval=20",
-                "--election-timeout=200",
-                *listening(node),
-                *flags,
-            ]
-        )
+        spawn_etcd(node, release[0], "--bcrypt-cost=4", "--heartbeat-interval=20", "--election-timeout=200", *flags)
         wait_for(lambda: node.http("/health")[0] == 200, "etcd")
         yield node
 
@@ -137,7 +108,7 @@ def contents(node, lease):
 
 def test_everything_moves_there_and_back(release, tmp_path):
     there, back = tmp_path / "there.db", tmp_path / "back.db"
-    with etcd(release) as node:
+    with serving(release) as node:
         lease = fill(node)
         expected = contents(node, lease)
         ctl(node, ROOT_USER, "snapshot", "save", there)
@@ -146,7 +117,7 @@ def test_everything_moves_there_and_back(release, tmp_path):
     with restored(there, "--keep-history", nodes=3) as c:
         assert contents(c[2], lease) == expected
         save_for_etcd(c, back, ROOT_USER)
-    with etcd(release, back) as node:
+    with serving(release, back) as node:
         assert contents(node, lease) == expected
         for line in "del k1/ --prefix", "del large", "compact 13 --physical", "defrag", "put a 4":
             ctl(node, ROOT_USER, *line.split())
@@ -154,17 +125,17 @@ def test_everything_moves_there_and_back(release, tmp_path):
 
 def test_a_backup_job_works_under_the_name_etcd(release, tmp_path):
     with Cluster(nodes=1) as c:
-        c[1].spawn([c.program, "etcd", *identity(c[1]), *listening(c[1])])
+        spawn_etcd(c[1], c.program, "etcd")
         c.wait_ready()
         c.put("a", "1")
         ctl(c[1], "snapshot", "save", tmp_path / "nightly.db")
-    with etcd(release, tmp_path / "nightly.db") as node:
+    with serving(release, tmp_path / "nightly.db") as node:
         assert ctl(node, "get", "a") == "a\n1\n"
 
 
 def test_revisions_that_leapt_stay(release, tmp_path):
     first, second, third = (tmp_path / name for name in "abc")
-    with etcd(release) as node:
+    with serving(release) as node:
         ctl(node, "put", "a", 1)
         ctl(node, "snapshot", "save", first)
     with restored(first) as c:  # a client of etcd may have seen revision 3
@@ -172,7 +143,7 @@ def test_revisions_that_leapt_stay(release, tmp_path):
         assert "compacted" in ctl(c[1], "watch", "a", "--rev=3", code=5)
     with restored(first, "--first-revision=5000") as c:
         save_for_etcd(c, second)
-    with etcd(release, second) as node:
+    with serving(release, second) as node:
         ctl(node, "snapshot", "save", third)
         assert revision_of_a_put(node) == 5001
     with restored(third, "--keep-history") as c:
@@ -184,11 +155,11 @@ def revision_of_a_put(node):
     return json.loads(ctl(node, "put", "b", 1, "-w", "json"))["header"]["revision"]
 
 
-@pytest.mark.parametrize("release", ["3.7"], indirect=True)  # etcd 3.4 cannot bump
+@pytest.mark.parametrize("etcd", ["3.7"], indirect=True)  # etcd 3.4 cannot bump
 def test_a_bumped_revision_stays(release, tmp_path):
     bump = "--bump-revision=1000", "--mark-compacted"
     first, second, third, fourth = (tmp_path / name for name in "abcd")
-    with etcd(release) as node:
+    with serving(release) as node:
         ctl(node, "put", "a", 1)
         ctl(node, "snapshot", "save", first)
     subprocess.run(
@@ -196,7 +167,7 @@ def test_a_bumped_revision_stays(release, tmp_path):
         check=True,
         capture_output=True,
     )
-    with etcd(release, first, bump) as node:
+    with serving(release, first, bump) as node:
         ctl(node, "snapshot", "save", second)
     for file in tmp_path / "unstarted/member/snap/db", second:
         with restored(file, "--keep-history") as c:
@@ -204,7 +175,7 @@ def test_a_bumped_revision_stays(release, tmp_path):
             assert "compacted" in ctl(c[1], "get", "a", "--rev=1001", code=1)
             assert ctl(c[1], "get", "", "--prefix", "--rev=1002") == "a\n1\n"
             assert revision_of_a_put(c[1]) == 1003
-    with etcd(release, third, bump) as node:  # no key was written at the revision of this file
+    with serving(release, third, bump) as node:  # no key was written at the revision of this file
         assert revision_of_a_put(node) == 2003
         ctl(node, "snapshot", "save", fourth)
     with restored(fourth, "--keep-history") as c:
@@ -214,7 +185,7 @@ def test_a_bumped_revision_stays(release, tmp_path):
 
 
 def test_the_database_of_a_member_needs_its_wal(release, tmp_path):
-    with etcd(release) as node:
+    with serving(release) as node:
         db = Path(node.data_dir, "member/snap/db")
         ctl(node, "put", "a", 1)
         ctl(node, "snapshot", "save", tmp_path / "early")
@@ -243,7 +214,7 @@ def test_the_database_of_a_member_needs_its_wal(release, tmp_path):
 
 
 def test_a_corrupt_alarm_draws_a_warning(release):
-    with etcd(release) as node:
+    with serving(release) as node:
         file = node.data_dir + ".db"
         for alarm in "NOSPACE", "CORRUPT":
             assert curl(node, "maintenance/alarm", action="ACTIVATE", memberID=1, alarm=alarm)["alarms"]
@@ -255,7 +226,7 @@ def test_a_corrupt_alarm_draws_a_warning(release):
 def test_import_and_export_work_against_etcd(release):
     lines = "".join(f'{{"key":"k{i:03}","value":"{i}"}}\n' for i in range(300))
     lines += '{"key_base64":"/w==","value_base64":"gA=="}\n'
-    with etcd(release, flags=["--max-txn-ops=50", "--max-request-bytes=4096"]) as node:
+    with serving(release, flags=["--max-txn-ops=50", "--max-request-bytes=4096"]) as node:
         aim = "--endpoints", node.endpoint
         refused = synod("import", *aim, stdin=lines + json.dumps({"key": "large", "value": "v" * 5000}))
         assert b"refuses line 302" in refused.stderr
@@ -266,7 +237,7 @@ def test_import_and_export_work_against_etcd(release):
 
 
 def test_a_dry_run_of_import_checks_sizes_and_raises_no_alarm(release):
-    with etcd(release, flags=["--quota-backend-bytes=500000"]) as node:
+    with serving(release, flags=["--quota-backend-bytes=500000"]) as node:
         for size, code in (1_000_000, OK), (1_800_000, REFUSED):
             line = json.dumps({"key": "k", "value": "v" * size})
             assert synod("import", "--dry-run", "--endpoints", node.endpoint, stdin=line).returncode == code

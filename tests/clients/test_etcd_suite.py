@@ -14,9 +14,10 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from go_tests import ENGINES, HERE, build
-from libraries import etcd_program, need, output_folder
+from go_tests import ENGINES
 
+from client_programs import HERE, build, need, output_folder
+from real_etcd import etcd_program
 from slow_machine import rerun_if_slow, unless_stalled
 from synod_cluster import SYNOD, Skip
 

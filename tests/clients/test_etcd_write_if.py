@@ -1,8 +1,8 @@
 """Compare-and-swap on the command line, against real etcd, which would apply a second copy of a write."""
 
 import pytest
-from libraries import etcd_3_4, start_etcd
 
+from real_etcd import etcd_3_4, start_etcd
 from synod_cluster import Cluster
 from write_if_cases import WriteIfCases
 

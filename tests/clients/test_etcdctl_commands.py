@@ -9,7 +9,8 @@ import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from libraries import ENGINES, etcd_program, three_nodes
+from libraries import ENGINES, three_nodes
+from real_etcd import etcd_program
 from synod_cluster import PATIENCE, Skip, wait_for
 
 ETCDCTL, ETCDUTL = etcd_program("etcdctl"), etcd_program("etcdutl")

@@ -6,7 +6,8 @@ import json
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from go_tests import build, change_engine
+from go_tests import change_engine
+from client_programs import build
 from commands import Newcomer, wait_members
 from synod_cluster import OK, PATIENCE, STEADY, Cluster
 

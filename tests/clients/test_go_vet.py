@@ -6,9 +6,9 @@ import os
 import subprocess
 from pathlib import Path
 
-import go_tests
 import pytest
 
+import client_programs
 from synod_cluster import ROOT
 
 pytestmark = pytest.mark.needs("go", "git", f"{ROOT}/.git")
@@ -18,9 +18,9 @@ def findings(files):
     """Vets the packages of the files, and returns what it says about those files."""
     found = []
     for folder in sorted({file.parent for file in files}):
-        command = ["go", "vet", "-json", "-tags=pin", *go_tests.QUICKLY, "."]
-        # The lock and the flags are those of go_tests.build, so that each package is compiled once.
-        with open(go_tests.__file__, "rb") as lock:
+        command = ["go", "vet", "-json", "-tags=pin", *client_programs.QUICKLY, "."]
+        # The lock and the flags are those of client_programs.build, so that each package is compiled once.
+        with open(client_programs.__file__, "rb") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             output = subprocess.check_output(command, cwd=folder, env={"GOGC": "400", **os.environ}, text=True)
         while output := output.strip():

@@ -2,7 +2,8 @@
 
 from pathlib import Path
 
-from libraries import need, on_each_engine, output_folder, prepare
+from libraries import on_each_engine
+from client_programs import need, output_folder, prepare
 
 need("maven and default-jdk-headless", "mvn", "javac", "java")
 out = output_folder("java")

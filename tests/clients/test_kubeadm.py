@@ -10,10 +10,10 @@ import os
 from pathlib import Path
 
 import pytest
-from libraries import etcd_3_4, etcd_program
 
 from control_plane import CONTROLLERS, ControlPlane, programs
 from machines import machines
+from real_etcd import etcd_3_4, etcd_program
 from synod_cluster import SYNOD
 
 programs()

@@ -1,7 +1,8 @@
 """Kubernetes' own tests of its storage layer, unchanged. Where they start an etcd, they get three
 nodes whose leader dies: go/kubernetes/server/embed."""
 
-from go_tests import build, go_cases
+from go_tests import go_cases
+from client_programs import build
 
 PACKAGE = "k8s.io/apiserver/pkg/storage/etcd3"
 

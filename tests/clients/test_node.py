@@ -2,7 +2,8 @@
 
 import shutil
 
-from libraries import HERE, need, on_each_engine, output_folder, prepare
+from libraries import on_each_engine
+from client_programs import HERE, need, output_folder, prepare
 
 need("nodejs and npm", "node", "npm")
 out = shutil.copytree(f"{HERE}/node", output_folder("node"), dirs_exist_ok=True)

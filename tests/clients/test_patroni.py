@@ -10,9 +10,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from libraries import debian_packages, etcd_program, need, output_folder, prepare
-
+from client_programs import debian_packages, need, output_folder, prepare
 from machines import machines
+from real_etcd import etcd_program
 from synod_cluster import SYNOD
 
 need("python3-pip and curl", "pip3", "curl")

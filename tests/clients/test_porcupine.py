@@ -10,8 +10,9 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-from go_tests import ENGINES, build
+from go_tests import ENGINES
 
+from client_programs import build
 from synod_cluster import PATIENCE, Cluster
 from synod_sim import GREEN, RED, expect, path, sim, write
 from verifier import across_lost_disk

@@ -3,8 +3,9 @@
 import os
 import subprocess
 
+from client_programs import need, output_folder, prepare
 from console import blocks
-from libraries import need, on_each_engine, output_folder, prepare, three_nodes
+from libraries import on_each_engine, three_nodes
 from synod_cluster import PATIENCE
 
 need("python3-pip", "pip3")

@@ -1,6 +1,7 @@
 """The crate etcd-client, on tonic and h2: rust/client.rs."""
 
-from libraries import need, on_each_engine, output_folder, prepare
+from libraries import on_each_engine
+from client_programs import need, output_folder, prepare
 
 need("Rust from https://rustup.rs", "cargo")
 out = output_folder("rust")
