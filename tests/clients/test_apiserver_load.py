@@ -1,3 +1,4 @@
+# run-tests: runs alone
 """A lone kube-apiserver loses no write on a slow disk, although its own health check runs beside the writes."""
 
 import base64

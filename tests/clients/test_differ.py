@@ -1,3 +1,4 @@
+# run-tests: starts first
 """The same requests to Synod and to a real etcd, which is built from its Go module: go/differ.
 
 SEED chooses the random sequences, and OPERATIONS their length on each engine.

@@ -1,3 +1,4 @@
+# run-tests: runs alone
 """etcd's own process-level tests, unchanged, with a link named etcd to Synod as their server.
 
 Each test must pass unless etcd_suite.txt lists it. LISTED=differs runs the known differences instead, and

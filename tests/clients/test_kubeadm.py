@@ -1,3 +1,4 @@
+# run-tests: starts first
 """Kubernetes runs on three members that kubeadm has set up, and moves between them and real etcd by snapshot.
 
 ENGINE=etcd runs the first case on etcd 3.7.4, to test the test.

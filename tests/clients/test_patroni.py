@@ -1,3 +1,4 @@
+# run-tests: starts first
 """Patroni runs two servers of PostgreSQL on three nodes that are configured only by ETCD_* variables.
 
 ENGINE=etcd runs etcd 3.7.4 in Synod's place, to test the test.

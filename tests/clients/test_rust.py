@@ -1,3 +1,4 @@
+# run-tests: starts first
 """The crate etcd-client, on tonic and h2: rust/client.rs."""
 
 from libraries import on_each_engine

@@ -7,6 +7,8 @@
  * scripts/contract reads the comment above each test, and shows it when the test fails. It begins
  * with the rule: an id of docs/internals/properties.md ("Raft's/that of Paxos"), or a function of
  * consensus.h.
+ *
+ * run-tests: also in long and soak
  */
 
 #include <stdlib.h>

@@ -1,6 +1,8 @@
 /*
  * test_logstore_contract.c - what every log store promises (logstore.h), for each in the table
  * and for the model disk of the simulator. What they say of damage is in test_logstore_damage.c.
+ *
+ * run-tests: also in tsan-test and long and soak
  */
 
 #include <inttypes.h>

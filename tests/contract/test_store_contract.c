@@ -1,6 +1,8 @@
 /*
  * test_store_contract.c - what every store promises (kv/disk/store.h), for each one in the table
  * and for the model disk of the simulator.
+ *
+ * run-tests: also in tsan-test and long and soak
  */
 
 #include <pthread.h>

@@ -4,6 +4,8 @@
  * D6, D7).
  *
  * That the model leaves what real files leave, and nothing else, is in test_crash_points_files.c.
+ *
+ * run-tests: also in long and soak
  */
 
 #include "base/mem.h"

@@ -9,6 +9,8 @@
  * rows, node_data_open. The cluster is a model: a seeded life of votes, entries, trims, flushes,
  * restarts and snapshots. The other nodes live the same life with other contents, so their files
  * have the same names and sizes. tests/process/test_damage.py has real clusters.
+ *
+ * run-tests: also in long and soak, starts first
  */
 #include <fcntl.h>
 #include <inttypes.h>

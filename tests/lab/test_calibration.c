@@ -1,6 +1,8 @@
 /*
  * test_calibration.c - plain scripts whose answer is known, drawn from a seed, and what the harness
  * says about them. A failure prints its script.
+ *
+ * run-tests: also in long and soak
  */
 #include <inttypes.h>
 #include <math.h>

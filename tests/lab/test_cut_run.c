@@ -1,7 +1,7 @@
 /*
  * test_cut_run.c - the run of figure E10 tells what is available from what is not, and who answers.
  *
- * run-tests: long, but also in asan-test
+ * run-tests: long, also in asan-test
  */
 #include <math.h>
 

@@ -5,6 +5,8 @@
  *
  * Bounded by numbers of states, so that it is the same everywhere. SYNOD_SEED=s (make soak) draws
  * other budgets and goes further.
+ *
+ * run-tests: also in soak, starts first
  */
 #include "lab/explore/explore.h"
 

@@ -1,7 +1,7 @@
 /*
  * test_figure.c - the claims of all figures are about something that is run.
  *
- * run-tests: long, but also in asan-test
+ * run-tests: long, also in asan-test
  */
 #include "lab/compare/figures/figure.h"
 

@@ -2,6 +2,8 @@
  * test_lincheck_random.c - the checker against brute force: thousands of small random histories, of
  * a correct register and of one that is wrong somewhere, get the same verdict from the checker and
  * from trying every order; the first return that no order explains too. K1, K3.
+ *
+ * run-tests: also in long and soak
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* test_random_search.c - fixed seeds of `synod-sim explore --random`, for each engine. */
+/* run-tests: quick, also in long and soak */
 #include <inttypes.h>
 #include <stdlib.h>
 

@@ -1,4 +1,5 @@
 /* test_random_story.c - recording, playing, shrinking and telling the runs of the random search. */
+/* run-tests: also in long and soak */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/wait.h>

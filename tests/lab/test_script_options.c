@@ -1,5 +1,7 @@
 /*
  * test_script_options.c - a user can find every `option` of a fault script.
+ *
+ * run-tests: quick
  */
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,8 @@
 /*
  * test_swarm.c - scenarios from seeds: equal seeds give equal ones (S1), all are possible ones, the
  * domains are independent, and damage stays within what a cluster must survive (D3, D5, D9).
+ *
+ * run-tests: quick
  */
 #include "lab/scenario/swarm.h"
 

@@ -2,7 +2,7 @@
  * test_worst_pause.c - after the loss of a node, no seed pauses for longer than the timers explain.
  * A mean would hide a needless wait that only some seeds meet.
  *
- * run-tests: long
+ * run-tests: long, also in soak
  */
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,3 +1,4 @@
+# run-tests: sanitized
 """Nodes that run from etcd's command line (docs/reference/etcd-flags.md)."""
 
 import concurrent.futures

@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """snapshot save, status and restore on real nodes and files (docs/guide/backup.md)."""
 
 import contextlib

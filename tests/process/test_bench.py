@@ -1,4 +1,4 @@
-# run-tests: long, but also in asan-test
+# run-tests: long, also in asan-test, needs nodes sim
 """synod-bench: its open loop hides no stall, and it shows its progress. scripts/bench runs."""
 
 import contextlib

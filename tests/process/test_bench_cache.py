@@ -1,3 +1,4 @@
+# run-tests: needs nothing
 """scripts/bench --base repeats a round that has lost the page cache, and blames a build only if it alone does."""
 
 import pytest

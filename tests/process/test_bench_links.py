@@ -1,4 +1,4 @@
-# run-tests: long
+# run-tests: long, needs nodes sim
 """The part of scripts/bench that runs over slow links: it runs, its links are slow, and it judges by the targets."""
 
 import json

@@ -1,3 +1,4 @@
+# run-tests: sanitized
 """The command line: exit codes, stdin, binary values, JSON, wrong usage, help, local clusters."""
 
 import base64

@@ -1,3 +1,4 @@
+# run-tests: needs nodes sim
 """`synod cluster trace` draws what real nodes do, and that is what the simulator's nodes do."""
 
 import collections

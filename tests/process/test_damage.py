@@ -1,3 +1,4 @@
+# run-tests: starts first
 """One file or directory of a stopped node is damaged (D5, D8). The node serves what was acknowledged,
 or heals, or ends with one line that names the file and a remedy.
 

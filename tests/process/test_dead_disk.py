@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """Disks that hang (D10), and syncs that fail (D6): docs/internals/disk-trouble.md."""
 
 import os

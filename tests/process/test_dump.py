@@ -1,4 +1,4 @@
-# run-tests: long, but also in asan-test
+# run-tests: long, also in asan-test
 """`synod inspect`, `dump` and `check` on the files of real nodes (docs/reference/inspecting.md and
 docs/internals/leveldb.md).
 

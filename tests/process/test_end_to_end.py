@@ -1,3 +1,4 @@
+# run-tests: quick, needs nodes sim
 """Synod's main jobs on real processes: it starts a cluster, stores keys, and compares the engines under faults.
 
 This file is part of `make test`, so it has to stay quick and must need no optional tool.

@@ -1,3 +1,4 @@
+# run-tests: sanitized
 """etcdctl, unchanged, against Synod: each engine serves the commands that people use daily."""
 
 import json

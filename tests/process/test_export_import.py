@@ -1,3 +1,4 @@
+# run-tests: sanitized
 """synod export and synod import."""
 
 import base64

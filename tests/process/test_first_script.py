@@ -1,3 +1,4 @@
+# run-tests: needs nodes sim
 """What synod-sim says about the plain scripts that a new user writes. test_calibration.c checks the numbers."""
 
 import csv

@@ -1,3 +1,4 @@
+# run-tests: sanitized
 """etcd's JSON gateway on the client port: calls, streams, errors, and clients that misbehave."""
 
 import contextlib

@@ -1,4 +1,4 @@
-# run-tests: long, but also in asan-test
+# run-tests: long, also in asan-test
 """Clients that take and do not give: what they may cost a node is bounded, and the others go on."""
 
 import contextlib

@@ -1,3 +1,4 @@
+# run-tests: sanitized, also in tsan-test
 """Nodes that get a new id: by `serve --join`, or by healing (docs/internals/membership.md)."""
 
 import os

@@ -1,4 +1,4 @@
-# run-tests: long
+# run-tests: long, needs bench-calls
 """A put and a get cost as many instructions as tests/bench/instructions.json says, within 5 %.
 
     pytest tests/process/test_instructions.py                  compares

@@ -1,3 +1,4 @@
+# run-tests: needs all
 """The present build has everything that a release has offered (docs/guide/upgrades.md).
 
 tests/releases/interface.txt lists what each release added. Never take a line out: if a test

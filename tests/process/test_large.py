@@ -1,3 +1,4 @@
+# run-tests: sanitized, also in tsan-test
 """Large answers: each way to one, and the pages of `synod get`."""
 
 import json

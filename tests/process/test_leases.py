@@ -1,3 +1,4 @@
+# run-tests: sanitized
 """Many leases, each with a key, are renewed, and then expire at once while puts go on.
 
 It prints what both cost. For 100,000 leases, as in docs/guide/performance.md:

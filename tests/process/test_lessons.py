@@ -1,3 +1,4 @@
+# run-tests: starts first, needs sim lesson-mutants
 """Each lesson of docs/learn/lessons says the truth about the engines, also with its rule broken.
 
 It plays the lessons by `synod-sim frames`, without a browser. tests/pages/test_lessons.py clicks

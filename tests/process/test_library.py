@@ -1,3 +1,4 @@
+# run-tests: needs library
 """libsynod-consensus as it is installed, and docs/learn/udp-example.c on it (docs/learn/library.md).
 
 The library is the same for every BUILD. tests/unit/test_host.c runs its host under the sanitizers.

@@ -1,3 +1,4 @@
+# run-tests: needs library
 """Programs that were linked against a released libsynod-consensus keep working (docs/learn/library.md).
 
 The commits in tests/upgrade-from pin the interface, so the comparison holds on every architecture.

@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """Lists of real nodes: the cache after a start, pages that several threads read, and old keys."""
 
 import base64

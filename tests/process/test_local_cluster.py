@@ -1,3 +1,4 @@
+# run-tests: sanitized
 """Faults, targets, stores and printed commands of a local cluster (docs/guide/local-cluster.md)."""
 
 import json

@@ -1,3 +1,4 @@
+# run-tests: sanitized, also in tsan-test
 """Defragment, hashes and snapshots for clients, on real nodes and disks (docs/guide/space.md)."""
 
 import hashlib

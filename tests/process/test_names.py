@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """Host names (docs/guide/service.md). Each case runs in namespaces of its own, where it has a private
 /etc/hosts, a private network and a name server that never answers.
 """

@@ -1,3 +1,4 @@
+# run-tests: needs nothing
 """No rerun, skip or unread log can hide a failure (docs/internals/testing.md)."""
 
 import os
@@ -9,6 +10,7 @@ import pytest
 
 from synod_cluster import ROOT
 
+RUNNER = "scripts/run-tests", "scripts/lib/plan_tests.awk", "tests/defaults"
 CASES = """
 import os, subprocess, pytest
 from commands import fails_with
@@ -42,9 +44,7 @@ def test_skip(name):
 
 def failed_run(top: Path, cases: str) -> list[str]:
     """Runs scripts/run-tests in a tree that has only these cases, and returns its lines."""
-    subprocess.run(
-        ["cp", "--parents", "scripts/run-tests", "tests/conftest.py", "pyproject.toml", top], cwd=ROOT, check=True
-    )
+    subprocess.run(["cp", "--parents", *RUNNER, "tests/conftest.py", "pyproject.toml", top], cwd=ROOT, check=True)
     shutil.copytree(Path(ROOT, "tests/support/python"), top / "tests/support/python")
     (top / "tests/process").mkdir()
     (top / "tests/process/test_it.py").write_text(cases)
@@ -84,7 +84,7 @@ def test_a_skip_that_is_not_listed_fails_with_the_line_to_add(lines):
 
 def run_computation(top: Path, script: str, limit_s: int) -> subprocess.CompletedProcess[str]:
     """Runs a shell script as the only test of a tree, in the queue of tests that only compute."""
-    subprocess.run(["cp", "--parents", "scripts/run-tests", top], cwd=ROOT, check=True)
+    subprocess.run(["cp", "--parents", *RUNNER, top], cwd=ROOT, check=True)
     (top / "scripts/check-it").write_text(f"#!/usr/bin/env bash\n{script}\n")
     (top / "scripts/check-it").chmod(0o755)
     env = os.environ | {"TEST_TIMEOUT": str(limit_s)}

@@ -1,3 +1,4 @@
+# run-tests: needs nodes sim
 """The words and exit codes that `run` and `compare` give each outcome of a run. Programs rely on them."""
 
 import contextlib

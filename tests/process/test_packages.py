@@ -1,7 +1,7 @@
 """make deb and make rpm: what the packages hold, and a node's life with each under systemd, from the
 installation to the removal (docs/guide/install.md). It also follows docs/guide/production.md and the pages
 that continue with its cluster, word for word."""
-# run-tests: long
+# run-tests: long, needs all
 
 import base64
 import functools

@@ -1,3 +1,4 @@
+# run-tests: needs nothing
 """The colours of pages can be read, in light and dark. tests/pages looks at whole pages."""
 
 import pathlib

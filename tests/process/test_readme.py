@@ -1,4 +1,4 @@
-# run-tests: long
+# run-tests: long, needs nodes sim
 """Runs the command blocks of the README line by line, and checks what their comments say.
 
 They use fixed ports, so each case has a network namespace of its own. Their `make` builds nothing, and `make test`

@@ -1,3 +1,4 @@
+# run-tests: needs nodes sim
 """Fault scripts on real processes whose log is on LevelDB, in each engine."""
 
 import os

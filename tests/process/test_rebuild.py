@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """A node whose state alone is damaged rebuilds it, and keeps its id (docs/internals/state-transfer.md)."""
 
 import os

@@ -1,3 +1,4 @@
+# run-tests: quick, needs nodes sim
 """The reference pages of commands and metrics say what the programs define. SYNOD_RECORD=1 rewrites them."""
 
 import os

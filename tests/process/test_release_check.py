@@ -1,3 +1,4 @@
+# run-tests: needs nothing
 """`make release-check` resumes the parts that have not yet passed on the same code (CONTRIBUTING.md)."""
 
 import json

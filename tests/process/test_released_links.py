@@ -1,3 +1,4 @@
+# run-tests: needs nothing
 """scripts/check-docs knows every page and section that a released program, unit, package or chart names."""
 
 import re

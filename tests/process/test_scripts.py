@@ -1,4 +1,4 @@
-# run-tests: long
+# run-tests: long, needs nothing
 """The scripts explain themselves, and the build bears what a user's machine brings along."""
 
 import os

@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """The scrubber finds damage in cold files of running nodes, and none where there is none (docs/guide/disks.md)."""
 
 import glob

@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test, needs all
 """A node as a service: without a file, under a manager, its log in JSON, SIGHUP, and the files that
 we ship for all that (docs/guide/service.md)."""
 

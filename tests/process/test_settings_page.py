@@ -1,3 +1,4 @@
+# run-tests: quick
 """docs/reference/settings.md says what kv/config/config_keys.h defines. SYNOD_RECORD=1 rewrites its tables."""
 
 import os

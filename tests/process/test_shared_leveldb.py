@@ -1,4 +1,4 @@
-# run-tests: long
+# run-tests: long, needs shared-leveldb
 """The store's tests, linked against LevelDB's shared library, which offers only its public interface."""
 
 import os

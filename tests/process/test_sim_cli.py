@@ -1,4 +1,4 @@
-# run-tests: long, but also in asan-test
+# run-tests: long, also in asan-test, starts first, needs nodes sim
 """synod-sim as it is used: exit codes, wrong usage, the report of a red run (S5), crashes and
 hangs, Ctrl-C, resuming, shrinking, pictures."""
 
@@ -454,7 +454,12 @@ def test_first_pictures_begin_with_an_election():
             assert set(next(b for b in quoted if "seconds  1" in b).splitlines()) < set(text.splitlines())
 
 
-@pytest.mark.parametrize("page", ["fault-scripts", "simulator", "engines", "from-paxos-to-raft"])
+@pytest.mark.parametrize("page", [
+    "docs/learn/fault-scripts.md",
+    "docs/learn/simulator.md",
+    "docs/learn/engines.md",
+    "docs/learn/from-paxos-to-raft.md",
+], ids=lambda page: os.path.basename(page).removesuffix(".md"))
 def test_the_manual_quotes_what_its_commands_print(page):
     """Numbers may differ, because most changes to a node give a seed another run."""
 
@@ -462,7 +467,7 @@ def test_the_manual_quotes_what_its_commands_print(page):
         return {" ".join(re.sub(r"\d[\d.,]*( ?[mu]?s\b)?", "N", line).split()) for line in text.splitlines()}
 
     write("first.fault", blocks("docs/learn/fault-scripts.md", "")[0])
-    examples = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", "$\n".join(blocks(f"docs/learn/{page}.md", "")), re.M)
+    examples = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", "$\n".join(blocks(page, "")), re.M)
     assert examples
     for command, shown in examples:
         line = command.replace("build/synod-sim", SIM).replace("docs/", f"{ROOT}/docs/")

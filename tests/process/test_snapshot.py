@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """A node that was away beyond the others' logs catches up by a snapshot (docs/internals/state-transfer.md).
 
     SNAPSHOT_MB=1000 SNAPSHOT_KILLS=20 pytest tests/process/test_snapshot.py -k random_moments

@@ -1,3 +1,4 @@
+# run-tests: sanitized
 """Snapshots through stdin and stdout (docs/guide/backup.md)."""
 
 import subprocess

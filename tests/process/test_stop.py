@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """SIGTERM to all nodes while clients write: each ends by itself with exit code 0, and what was
 acknowledged is there afterwards (D1). At rest, a restart changes nothing (K4)."""
 

@@ -1,3 +1,4 @@
+# run-tests: sanitized
 """Streams on real sockets: clients that do not read, a node that stops, a cluster without quorum."""
 
 from raw_grpc import (DATA, END_HEADERS, END_STREAM, HEADERS, OPEN_WINDOWS, RST_STREAM, Caller, frame,

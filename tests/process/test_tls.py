@@ -1,3 +1,4 @@
+# run-tests: sanitized, also in tsan-test
 """TLS at the client port, with synod, etcdctl, curl and Python's ssl as clients (docs/guide/tls.md)."""
 
 import contextlib

@@ -1,3 +1,4 @@
+# run-tests: starts first
 """Several programs in one cluster, and directories of other programs (docs/guide/upgrades.md).
 
 Beside the present program there are others, which the test builds below build/upgrade:

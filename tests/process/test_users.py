@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """Users and roles on real nodes, with synod, etcdctl and the JSON gateway (docs/guide/auth.md)."""
 
 import contextlib

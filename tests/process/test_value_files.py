@@ -1,3 +1,4 @@
+# run-tests: also in tsan-test
 """Value files in real nodes (docs/internals/storage-format.md)."""
 
 import base64

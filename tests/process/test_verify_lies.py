@@ -1,3 +1,4 @@
+# run-tests: needs nodes sim
 """synod-sim verify catches a proxy that lies once, and says what a store kept it from checking."""
 
 import contextlib

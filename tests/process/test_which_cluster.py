@@ -1,3 +1,4 @@
+# run-tests: needs nodes sim
 """Which cluster a command reaches, and what a second start does. Each test has a network of its own."""
 
 import json

@@ -1,5 +1,7 @@
 /*
  * test_host.c - three hosts on a bad network, with disks that tear the last record.
+ *
+ * run-tests: also in long and soak
  */
 #include <stdlib.h>
 

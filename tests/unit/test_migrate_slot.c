@@ -1,5 +1,7 @@
 /*
  * test_migrate_slot.c - which value `synod migrate` takes from the logs of stopped nodes.
+ *
+ * run-tests: also in long and soak
  */
 #include "base/rng.h"
 #include "kv/offline/migrate_slot.h"

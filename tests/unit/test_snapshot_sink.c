@@ -1,5 +1,7 @@
 /*
  * test_snapshot_sink.c - files that are larger than the sink's ring.
+ *
+ * run-tests: also in tsan-test
  */
 #include <stdlib.h>
 #include <string.h>

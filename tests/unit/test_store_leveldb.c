@@ -5,6 +5,8 @@
  * ours exists for. When one fails, LevelDB changed: read docs/internals/storage-format.md again.
  *
  * What a crash or a failed call leaves is in tests/crash/test_crash_points_files.c.
+ *
+ * run-tests: also in tsan-test
  */
 
 #include <errno.h>

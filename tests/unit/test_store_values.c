@@ -1,6 +1,8 @@
 /*
  * test_store_values.c - value files: what goes into them, how their space returns, and how damage
  * shows. The contract, the crash points and the damage tests of a store cover them, too.
+ *
+ * run-tests: also in tsan-test and long and soak
  */
 #include <errno.h>
 #include <fcntl.h>

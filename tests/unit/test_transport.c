@@ -1,6 +1,8 @@
 /*
  * test_transport.c - what nodes send each other, and what becomes of it when a connection is slow,
  * lost or closed. Strangers are in test_transport_strangers.c.
+ *
+ * run-tests: also in tsan-test
  */
 
 #include "net/peer/transport.h"
