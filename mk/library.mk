@@ -5,7 +5,7 @@
 # The engines for other programs (docs/learn/library.md). Objects of its own, the same for every BUILD.
 LIB := build/lib
 LIB_NAME := libsynod-consensus
-# It does not follow VERSION: tests/process/test_library_abi.py keeps the library compatible.
+# It does not follow VERSION: tests/process/building/test_library_abi.py keeps the library compatible.
 SONAME := $(LIB_NAME).so.1.3
 LIB_FLAGS := -std=c11 -D_GNU_SOURCE -I. $(CFLAGS_release) $(WARNINGS) $(CPPFLAGS) $(CFLAGS) \
              -fPIC -fno-semantic-interposition -fno-lto

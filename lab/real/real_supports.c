@@ -32,7 +32,7 @@ static const char *refusal(const struct scenario_step *step, const struct real_o
     case STEP_UPGRADE:
     case STEP_DOWNGRADE:
     case STEP_RAISE:
-        return "all processes run one program; tests/process/test_upgrade.py has several";
+        return "all processes run one program; tests/process/upgrades/test_upgrade.py has several";
     case STEP_CLOCK_JUMP:
     case STEP_CLOCK_STOP:
     case STEP_CLOCK_DRIFT:

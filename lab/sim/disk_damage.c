@@ -1,7 +1,7 @@
 /*
  * disk_damage.c - flipped bits and lost files of the model disk, and who notices.
  *
- * The rules are those of the real store (tests/unit/test_store_leveldb.c shows them, and
+ * The rules are those of the real store (tests/unit/kv/disk/test_store_leveldb.c shows them, and
  * tests/lab/test_disk_faithful.c compares):
  *
  *  - CURRENT and MANIFEST are read and checked when opened, and so is each write-ahead file: every

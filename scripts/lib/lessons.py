@@ -1,7 +1,7 @@
 """Reads the lessons of the playground, and the primer.
 
 docs/learn/playground.md describes a lesson's file. The page gets what this module reads as JSON
-(lab/play/page/lesson.js shows it), and tests/process/test_lessons.py holds it against the engines.
+(lab/play/page/lesson.js shows it), and tests/process/lab/test_lessons.py holds it against the engines.
 
     python3 scripts/lib/lessons.py      prints that JSON
 """

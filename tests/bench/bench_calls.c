@@ -1,6 +1,6 @@
 /*
  * bench_calls.c - puts and linearizable gets through three nodes, without I/O, threads or clock, so
- * that every run executes the same instructions. tests/process/test_instructions.py counts them:
+ * that every run executes the same instructions. test_instructions.py counts them:
  *
  *     valgrind --tool=callgrind --toggle-collect=counted_work bench_calls ENGINE put|get
  *

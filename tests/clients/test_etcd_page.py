@@ -24,11 +24,11 @@ CALLS_BY_TEST = {
     "clients/go/api/lock_test.go": "Lock.Lock Lock.Unlock Election.Campaign Election.Proclaim Election.Leader "
                                    "Election.Observe Election.Resign",
     "clients/test_etcdctl_commands.py": "Lease.LeaseKeepAlive Maintenance.Status Maintenance.MoveLeader",
-    "process/test_members.py": "Cluster.MemberList Cluster.MemberAdd Cluster.MemberRemove Cluster.MemberUpdate "
+    "process/members/test_members.py": "Cluster.MemberList Cluster.MemberAdd Cluster.MemberRemove Cluster.MemberUpdate "
                                "Cluster.MemberPromote",
-    "process/test_maintenance.py": "Maintenance.Hash Maintenance.HashKV Maintenance.Defragment "
+    "process/disks/test_maintenance.py": "Maintenance.Hash Maintenance.HashKV Maintenance.Defragment "
                                    "Maintenance.Snapshot Maintenance.Downgrade",
-    "process/test_space.py": "Maintenance.Alarm",
+    "process/disks/test_space.py": "Maintenance.Alarm",
 }
 
 

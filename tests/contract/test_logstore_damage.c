@@ -253,7 +253,7 @@ TEST(test_logstore_damaged_table_stops_recovery)
     char file[TEMPDIR_PATH_MAX];
     char sound[4096];
     if (t->rows->ops != store_by_name("leveldb")) {
-        return; /* tests/unit/test_store_segments.c, tests/lab/test_disk_faithful.c */
+        return; /* tests/unit/kv/disk/test_store_segments.c, tests/lab/test_disk_faithful.c */
     }
     test_logstore_open(t, true);
     test_logstore_append(t, 1, 1, 150);

@@ -8,7 +8,7 @@
  * The files are real, in memory, and the product writes and reads them: segments, LevelDB, the
  * rows, node_data_open. The cluster is a model: a seeded life of votes, entries, trims, flushes,
  * restarts and snapshots. The other nodes live the same life with other contents, so their files
- * have the same names and sizes. tests/process/test_damage.py has real clusters.
+ * have the same names and sizes. tests/process/disks/test_damage.py has real clusters.
  *
  * run-tests: also in long and soak, starts first
  */

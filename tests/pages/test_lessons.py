@@ -1,7 +1,7 @@
 # run-tests: starts first
 """The primer and each lesson of the playground, by clicks: as its hint says, and by its answer.
 
-tests/process/test_lessons.py checks what the lessons claim.
+tests/process/lab/test_lessons.py checks what the lessons claim.
 """
 
 import pytest

@@ -4,7 +4,7 @@
  * A transaction has at most txn_ops_max compares, and as many ops in each of its two ways; one
  * inside it at most what the largest of the three leaves. In a way no key is put by two ops, nor
  * put by one and deleted by another, where a transaction counts as one op with both its ways. (etcd
- * 3.4 misses some of the latter: see tests/unit/test_request.c.)
+ * 3.4 misses some of the latter: see tests/unit/kv/state/test_request.c.)
  *
  * The recursion is as deep as transactions nest: TXN_DEPTH_MAX at most, checked here.
  */

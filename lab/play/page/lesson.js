@@ -7,7 +7,7 @@
 
 /*
  * Whether a condition of a lesson is true of these frames; docs/learn/playground.md has the syntax.
- * tests/process/test_lessons.py does the same without a browser.
+ * tests/process/lab/test_lessons.py does the same without a browser.
  */
 function holds(condition, frames) {
     const words = condition.split(' ');

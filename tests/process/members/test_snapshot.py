@@ -1,8 +1,8 @@
 # run-tests: also in tsan-test
 """A node that was away beyond the others' logs catches up by a snapshot (docs/internals/state-transfer.md).
 
-    SNAPSHOT_MB=1000 SNAPSHOT_KILLS=20 pytest tests/process/test_snapshot.py -k random_moments
-    SNAPSHOT_MB=1000 pytest tests/process/test_snapshot.py -k cost
+    SNAPSHOT_MB=1000 SNAPSHOT_KILLS=20 pytest tests/process/members/test_snapshot.py -k random_moments
+    SNAPSHOT_MB=1000 pytest tests/process/members/test_snapshot.py -k cost
 """
 
 import contextlib

@@ -4,7 +4,7 @@
 import pathlib
 import re
 
-STYLE = (pathlib.Path(__file__).resolve().parents[2] / "lab/page/page.css").read_text(encoding="utf-8")
+STYLE = (pathlib.Path(__file__).resolve().parents[3] / "lab/page/page.css").read_text(encoding="utf-8")
 
 
 def luminance(colour):

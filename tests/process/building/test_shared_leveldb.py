@@ -14,7 +14,12 @@ PROGRAMS = Path(os.environ.get("BUILD_DIR") or Path(ROOT, "build", "release"), "
 
 @pytest.mark.parametrize(
     "name",
-    ["contract/test_store_contract", "unit/test_store_leveldb", "unit/test_store_series", "unit/test_store_values"],
+    [
+        "contract/test_store_contract",
+        "unit/kv/disk/test_store_leveldb",
+        "unit/kv/disk/test_store_series",
+        "unit/kv/disk/test_store_values",
+    ],
 )
 def test_store_tests_pass_and_skip_nothing(name):
     assert b"libleveldb.so" in subprocess.check_output(["ldd", PROGRAMS / name])

@@ -3,7 +3,7 @@ take more than twice limits.log_keep_bytes, and their memory does not grow with 
 
 With the default settings of a node:
 
-    ENGINES="paxos multipaxos raft" KEEP_MB=256 BUFFER_MB=64 WRITE_MB=2048 pytest tests/process/test_trim.py
+    ENGINES="paxos multipaxos raft" KEEP_MB=256 BUFFER_MB=64 WRITE_MB=2048 pytest tests/process/disks/test_trim.py
 """
 
 import json

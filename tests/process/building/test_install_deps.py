@@ -208,7 +208,7 @@ def test_flags_of_a_packager_do_not_spoil_the_probes():
 @pytest.mark.needs("ld.gold")
 def test_the_tests_use_gold_only_if_it_accepts_the_flags_of_the_compiler(tmp_path):
     def plan(compiler):
-        return make_plan(f"CC={compiler}", f"OUT={tmp_path}", f"{tmp_path}/tests/unit/test_map")
+        return make_plan(f"CC={compiler}", f"OUT={tmp_path}", f"{tmp_path}/tests/unit/base/test_map")
 
     assert "-fuse-ld=gold" in plan("cc")
     assert "-fuse-ld=gold" not in plan("cc -Wl,-disable-new-dtags")  # as conda-forge's compiler passes it

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from synod_cluster import OK, SYNOD, synod
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 BUILD = Path(os.environ.get("BUILD_DIR", ROOT / "build/release"))
 SIM = os.environ.get("SYNOD_SIM", ROOT / "build/synod-sim")
 BROKEN = {"BUILD_DIR": str(BUILD / "broken"), "SYNOD_SIM": str(BUILD / "broken/synod-sim")}

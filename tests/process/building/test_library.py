@@ -1,7 +1,7 @@
 # run-tests: needs library
 """libsynod-consensus as it is installed, and docs/learn/udp-example.c on it (docs/learn/library.md).
 
-The library is the same for every BUILD. tests/unit/test_host.c runs its host under the sanitizers.
+The library is the same for every BUILD. tests/unit/consensus/test_host.c runs its host under the sanitizers.
 """
 
 import atexit

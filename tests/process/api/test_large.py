@@ -9,7 +9,7 @@ from turns import Measured, reads
 
 
 def test_every_way_to_a_large_answer_gives_one():
-    """A part of the values is in the cache. tests/unit/test_api_large.c checks that these answers are
+    """A part of the values is in the cache. tests/unit/kv/api/test_api_large.c checks that these answers are
     made in steps, and turns.py measures how long a step takes."""
     with Cluster(nodes=1, sections={"limits": {"values_cache_bytes": "4MiB"}}) as c:
         m = Measured(c)

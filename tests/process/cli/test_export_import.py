@@ -146,7 +146,7 @@ def test_a_missing_permission_is_found_before_the_first_write():
 
 @pytest.mark.needs("jq")
 def test_the_guides_line_converts_an_export_of_consul(c):
-    guide = (Path(__file__).parents[2] / "docs/guide/command-line.md").read_text()
+    guide = (Path(__file__).parents[3] / "docs/guide/command-line.md").read_text()
     pipeline = re.search(r"^consul kv export \| (.*)", guide, re.M)[1]
     consul = [{"key": "app/", "flags": 0, "value": ""}, {"key": "app/a", "flags": 42, "value": "aGk="}]
     env = os.environ | {"PATH": f"{Path(SYNOD).parent}:{os.environ['PATH']}", "SYNOD_ENDPOINTS": c[1].endpoint}

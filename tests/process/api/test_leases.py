@@ -3,7 +3,7 @@
 
 It prints what both cost. For 100,000 leases, as in docs/guide/performance.md:
 
-    ENGINES="raft multipaxos paxos" LEASES=100000 TTL=60 pytest tests/process/test_leases.py
+    ENGINES="raft multipaxos paxos" LEASES=100000 TTL=60 pytest tests/process/api/test_leases.py
 """
 
 import json

@@ -46,9 +46,9 @@ def failed_run(top: Path, cases: str) -> list[str]:
     """Runs scripts/run-tests in a tree that has only these cases, and returns its lines."""
     subprocess.run(["cp", "--parents", *RUNNER, "tests/conftest.py", "pyproject.toml", top], cwd=ROOT, check=True)
     shutil.copytree(Path(ROOT, "tests/support/python"), top / "tests/support/python")
-    (top / "tests/process").mkdir()
-    (top / "tests/process/test_it.py").write_text(cases)
-    (top / "allowed").write_text("# *\n\ntests/process/test_it.py::test_skip[listed] (*)\n")
+    (top / "tests/process/cli").mkdir(parents=True)
+    (top / "tests/process/cli/test_it.py").write_text(cases)
+    (top / "allowed").write_text("# *\n\ntests/process/cli/test_it.py::test_skip[listed] (*)\n")
     env = os.environ | {"ALLOWED_SKIPS": "allowed"}
     result = subprocess.run(
         [top / "scripts/run-tests", "test_it"], env=env, capture_output=True, text=True, check=False
@@ -79,7 +79,7 @@ def test_only_a_measured_stall_earns_a_rerun_and_the_summary_counts_it(lines):
 
 def test_a_skip_that_is_not_listed_fails_with_the_line_to_add(lines):
     advice = [line.partition("add this line to allowed: ")[2] for line in lines if line.startswith("not allowed")]
-    assert advice == ["tests/process/test_it.py::test_skip[other] (no tool)"], lines
+    assert advice == ["tests/process/cli/test_it.py::test_skip[other] (no tool)"], lines
 
 
 def run_computation(top: Path, script: str, limit_s: int) -> subprocess.CompletedProcess[str]:

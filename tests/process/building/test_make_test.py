@@ -31,8 +31,8 @@ def sources_run_by(commands: str) -> set[str]:
 @pytest.mark.parametrize(
     ("name", "built"),
     [
-        ("test_install_deps.py unit/test_map.c", "test_map death.c libbase.a"),
-        ("unit/test_json_to_pb.c", "test_json_to_pb json_pieces.c libproto.a libconsensus.a libbase.a"),
+        ("test_install_deps.py unit/base/test_map.c", "test_map death.c libbase.a"),
+        ("unit/proto/test_json_to_pb.c", "test_json_to_pb json_pieces.c libproto.a libconsensus.a libbase.a"),
         ("test_stuck_writes.py", f"{NODE} {PRODUCT}"),
         ("shrunk/trial-within", f"{PRODUCT} synod-sim liblab.a"),
         ("test_bench_links.py", f"{NODE} {PRODUCT} synod-sim liblab.a"),
@@ -51,7 +51,15 @@ def test_quick_suite_links_only_what_it_runs(tmp_path: Path) -> None:
 
 def test_quick_and_long_suites_together_run_every_test(tmp_path: Path) -> None:
     quick, long = (sources_run_by(plan(tmp_path, target, "SUBMAKE=true")) for target in ("test", "test-long"))
-    patterns = "tests/*/test_*", "tests/fuzz/fuzz_*", "tests/shrunk/*", "lab/faults/*.fault", "scripts/check-*"
+    patterns = (
+        "tests/**/test_*.c",
+        "tests/**/test_*.py",
+        "tests/**/test_*.sh",
+        "tests/fuzz/fuzz_*",
+        "tests/shrunk/*",
+        "lab/faults/*.fault",
+        "scripts/check-*",
+    )
     files = {str(path.relative_to(ROOT)) for pattern in patterns for path in Path(ROOT).glob(pattern)}
     assert {file for file in files if not file.startswith("tests/support/")} <= quick | long
 
@@ -63,5 +71,6 @@ def test_ci_and_the_release_run_all_of_them_and_ci_those_that_guard_data(tmp_pat
     ci = sources("test", "test-rest", "asan-quick")
     assert ci | sources("test-release") == sources("test", "test-long")
     assert not [source for source in ci if source.startswith(("tests/clients/", "tests/pages/"))]
+    processes = {Path(source).name for source in ci if source.startswith("tests/process/")}
     names = "bad_disk damage deleted_log old_copy refused_start repair scrub trim upgrade value_files wrong_state"
-    assert {f"tests/process/test_{name}.py" for name in [*names.split(), "etcdctl", "browser", "library_abi"]} <= ci
+    assert {f"test_{name}.py" for name in [*names.split(), "etcdctl", "browser", "library_abi"]} <= processes

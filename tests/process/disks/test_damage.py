@@ -5,7 +5,7 @@ or heals, or ends with one line that names the file and a remedy.
 The cluster depends on that node: the last writes are on it and on node 1, which stays down. And all
 nodes were killed, so no peer remembers how far it was.
 
-    CASE=17 pytest tests/process/test_damage.py -k raft      runs one case of one cluster
+    CASE=17 pytest tests/process/disks/test_damage.py -k raft      runs one case of one cluster
 """
 
 import collections

@@ -4,7 +4,7 @@
 # The two builds also tell the same stories of red random runs.
 # run-tests: long, needs nodes sim
 set -u
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 unset MAKEFLAGS MAKELEVEL MFLAGS SYNOD_SEED
 SYNOD_SIM=${SYNOD_SIM:-$PWD/build/synod-sim}
 seeds=8

@@ -1,8 +1,8 @@
 # run-tests: long, needs bench-calls
 """A put and a get cost as many instructions as tests/bench/instructions.json says, within 5 %.
 
-    pytest tests/process/test_instructions.py                  compares
-    SYNOD_RECORD=1 pytest tests/process/test_instructions.py   writes the file
+    pytest tests/process/bench/test_instructions.py                  compares
+    SYNOD_RECORD=1 pytest tests/process/bench/test_instructions.py   writes the file
 
 Callgrind counts the fixed run of tests/bench/bench_calls.c, and leaves its profiles in
 build/release/callgrind. The counts depend on the compiler, its flags, the libraries and the routines
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.needs("valgrind")
 BUILD_DIR = os.environ.get("BUILD_DIR") or os.path.join(ROOT, "build", "release")
 PROGRAM = os.path.join(BUILD_DIR, "tests", "bench", "bench_calls")
 RECORD = os.path.join(ROOT, "tests", "bench", "instructions.json")
-AGAIN = "SYNOD_RECORD=1 pytest tests/process/test_instructions.py"
+AGAIN = "SYNOD_RECORD=1 pytest tests/process/bench/test_instructions.py"
 TOLERANCE = 0.05
 
 
