@@ -1,4 +1,4 @@
-# run-tests: long, needs nothing
+# run-tests: long
 """scripts/install-deps on systems whose package manager, pkg-config and id are stand-ins."""
 
 import os

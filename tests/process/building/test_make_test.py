@@ -1,4 +1,4 @@
-# run-tests: long, needs nothing
+# run-tests: long
 """`make test` builds only what it runs, and each other test has a home (CONTRIBUTING.md)."""
 
 import os

@@ -1,4 +1,3 @@
-# run-tests: needs nothing
 """No rerun, skip or unread log can hide a failure (docs/internals/testing.md)."""
 
 import os

@@ -1,4 +1,3 @@
-# run-tests: needs nothing
 """`make release-check` resumes the parts that have not yet passed on the same code (CONTRIBUTING.md)."""
 
 import json

@@ -1,4 +1,4 @@
-# run-tests: long, needs nothing
+# run-tests: long
 """The scripts explain themselves, and the build bears what a user's machine brings along."""
 
 import os

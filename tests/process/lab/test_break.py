@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """synod-sim break, hunt and frames: a broken rule becomes a short run that loses a write."""
 
 import json

@@ -1,4 +1,4 @@
-# run-tests: long, also in asan-test, starts first, needs nodes sim
+# run-tests: long, also in asan-test, starts first
 """synod-sim compare and figures as they are used: the page, JSON and CSV; controls that must be red (S5);
 wrong usage; and the same on real processes."""
 

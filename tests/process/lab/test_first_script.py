@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """What synod-sim says about the plain scripts that a new user writes. test_calibration.c checks the numbers."""
 
 import csv

@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """A Multi-Paxos leader's read index covers the slots that are chosen beyond a gap in its log (R9)."""
 
 from synod_sim import GREEN, expect, sim, write

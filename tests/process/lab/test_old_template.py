@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """An engine that was copied from the template of release 1.8.0 still passes `make contract`.
 
 tests/releases/template-1.8.0.txt is that release's lab/engines/template.c, and must never change.

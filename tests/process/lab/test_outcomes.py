@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """The words and exit codes that `run` and `compare` give each outcome of a run. Programs rely on them."""
 
 import contextlib

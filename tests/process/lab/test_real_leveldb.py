@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """Fault scripts on real processes whose log is on LevelDB, in each engine."""
 
 import os

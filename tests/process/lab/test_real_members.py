@@ -1,4 +1,4 @@
-# run-tests: long, starts first, needs nodes sim
+# run-tests: long, starts first
 """The fault scripts that change members, on real processes and in each engine."""
 
 import re

@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """A list in a fault script makes a series, and the built-in series look as theory predicts."""
 
 import csv

@@ -2,7 +2,7 @@
 # The simulator is a function of its seed (S1): the same seeds give the same traces twice, on one
 # core and on several, and in another build: this one and the unoptimised one, which is built here.
 # The two builds also tell the same stories of red random runs.
-# run-tests: long, needs nodes sim
+# run-tests: long
 set -u
 cd "$(dirname "$0")/../../.."
 unset MAKEFLAGS MAKELEVEL MFLAGS SYNOD_SEED

@@ -1,4 +1,4 @@
-# run-tests: long, also in asan-test, starts first, needs nodes sim
+# run-tests: long, also in asan-test, starts first
 """synod-sim as it is used: exit codes, wrong usage, the report of a red run (S5), crashes and
 hangs, Ctrl-C, resuming, shrinking, pictures."""
 

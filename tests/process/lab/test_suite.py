@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """`synod-sim suite`, the step `defrag`, and the evidence of red runs on real processes."""
 
 import os

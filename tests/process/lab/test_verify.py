@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """synod-sim verify judges a running cluster, and leaves it as it was."""
 
 import json

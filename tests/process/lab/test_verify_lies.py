@@ -1,4 +1,3 @@
-# run-tests: needs nodes sim
 """synod-sim verify catches a proxy that lies once, and says what a store kept it from checking."""
 
 import contextlib
