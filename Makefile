@@ -1,6 +1,6 @@
 # Synod. GNU make; everything is built below build/. Each job has a file in mk/.
 #
-#   make help        what there is
+#   make help        the main targets; help-all lists the others, and a new target needs a line there
 #   BUILD=release    (default) -O2 -g1; programs at build/synod, build/synod-bench, build/synod-sim
 #   BUILD=debug      -O0 -g3; everything below build/debug/
 #   BUILD=asan       address and undefined behaviour sanitizers; everything below build/asan/
@@ -56,7 +56,7 @@ SUBMAKE = +$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(she
 VERBOSE = $(filter-out 0,$(V))
 BRIEF_SUBMAKE = +$(if $(VERBOSE),,scripts/brief) $(SUBMAKE:+%=%) -s
 
-.PHONY: all deps dev cluster cluster-down clean help FORCE
+.PHONY: all deps dev cluster cluster-down clean help help-all FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
 .DEFAULT_GOAL := all
@@ -108,20 +108,29 @@ clean:
 	rm -rf build compile_commands.json
 
 help:
-	@echo 'make                    build the programs: $(notdir $(PROGRAMS))'
+	@echo 'make                    build $(notdir $(PROGRAMS)) in $(BIN)/'
 	@echo 'make cluster            start a local cluster; Ctrl-C stops it'
+	@echo 'make cluster NODES=5 ENGINE=paxos DETACH=1'
+	@echo '                        start another kind, in the background'
+	@echo 'make cluster-down       stop it'
 	@echo 'make compare            compare Paxos and Raft under faults: build/compare.html'
 	@echo 'make playground         build the browser playground: build/playground.html'
-	@echo 'make test               build and run the quick tests; T=NAME chooses by path, V=1 lists each'
-	@echo 'make test-long          run all other tests'
-	@echo 'make lint               run the linters; SINCE=main only on changed files, FIX=1 also reformats'
-	@echo 'make release-check      run what .ci/run leaves out, or one PART=; resumes on the same code'
-	@echo 'make soak               run new seeds and real processes for SECONDS=600 each, long searches, and asan-test'
+	@echo 'make bench              benchmark against etcd'
+	@echo 'make install            install the programs under PREFIX=$(PREFIX)'
+	@echo
+	@echo 'make dev                install the packages, and treat warnings as errors'
+	@echo 'make test               build and run the quick tests; V=1 lists each'
+	@echo 'make test T=NAME        run one test or folder; tests/README.md is the map'
+	@echo 'make lint SINCE=main    lint the changed files; FIX=1 also reformats'
+	@echo 'make clean              remove build/'
+	@echo
+	@echo 'make help-all           list all other targets and options'
+
+help-all: help
 	@echo
 	@echo 'Clusters and comparisons:'
 	@echo 'make cluster NODES=$(or $(NODES),3) ENGINE=$(or $(ENGINE),raft) STORE=$(or $(STORE),leveldb) DIR=$(DIR) TLS=$(TLS) DETACH=$(DETACH) BASE_PORT=$(BASE_PORT) V=$(V); FRESH=1 first deletes its data'
 	@echo 'make cluster CONFIG=F   start the cluster of a file, such as cluster-configs/paxos-5.yaml'
-	@echo 'make cluster-down       stop it'
 	@echo 'make compare TRIALS=$(TRIALS) NODES=3|5 REAL=1 (processes, also with STORE=leveldb) CLASSIC=1 (no extensions) ALL=1 (every script)'
 	@echo 'make figures            reproduce published experiments: build/figures.html'
 	@echo 'make bench [ALL=1]      benchmark against etcd; ALL=1 adds rounds, rows and curves'
@@ -136,7 +145,10 @@ help:
 	@echo 'make deb                build Debian packages: PACKAGE_DIR=$(PACKAGE_DIR) RELEASE=$(RELEASE)'
 	@echo 'make rpm                build packages for RHEL 9 and Fedora: main, etcd, devel and static'
 	@echo
-	@echo 'Parts of the checks:'
+	@echo 'More checks, and their parts:'
+	@echo 'make test-long          run all other tests'
+	@echo 'make release-check      run what .ci/run leaves out, or one PART=; resumes on the same code'
+	@echo 'make soak               run new seeds and real processes for SECONDS=600 each, long searches, and asan-test'
 	@echo 'make check              build everything, including the tests, and compile each header alone'
 	@echo 'make test-unit          run the C tests in tests/unit, tests/contract and tests/paper'
 	@echo 'make test-rest          run the tests of real processes and stored data, as CI does'
@@ -157,10 +169,8 @@ help:
 	@echo 'make portability        compile everything for musl and for arm64'
 	@echo
 	@echo 'For contributors:'
-	@echo 'make dev                install the packages, and treat warnings as errors in this checkout'
 	@echo 'make benches            build the microbenchmarks: build/release/tests/bench/*'
 	@echo 'make screenshots        save screenshots of all pages, or of SCENES="live compare", in build/screenshots'
 	@echo 'make pictures           retake the pictures in the README, or only that of SCENES=live'
 	@echo 'make compile_commands.json   write the compilation database for editors'
-	@echo 'make clean              remove build/'
 	@echo 'BUILD=release|debug|asan|tsan   select the build type; currently $(BUILD)'

@@ -149,3 +149,9 @@ def test_new_debian_is_skipped_only_without_a_system(tmp_path, failing, status, 
     done = run("scripts/new-debian", "test", "compare", cwd=tmp_path, PATH=path, TMPDIR=tmp_path)
     assert done.returncode == status and done.stdout.splitlines()[-1].startswith(last_line), done
     assert not list(tmp_path.glob("synod-debian.*"))
+
+
+def test_help_fits_one_screen_and_names_the_command_for_the_rest():
+    short, full = (run("make", target).stdout for target in ("help", "help-all"))
+    assert len(short.splitlines()) < 24 and max(map(len, short.splitlines())) <= 80, short
+    assert "make help-all" in short and "make release-check" in full
