@@ -39,8 +39,9 @@ static uint32_t id_at(const struct player *p, uint32_t position)
     return p->recorder.tape->steps[position].id;
 }
 
-/* A substitute is the last such message that was sent no later than the missing one, or else the
- * first. Returns NULL if there is none. */
+/* Returns the message that the step names, or NULL. If it was not sent and substitutes are allowed,
+ * another message of its type on the same link takes its place: the newest one that is not newer
+ * than the missing message, or else the oldest one. */
 static const struct random_packet *find_packet(const struct player *p, const struct tape_step *s)
 {
     const struct random_packet *substitute = NULL;
@@ -250,7 +251,8 @@ static void play_step(struct player *p, struct tape_step step)
     w->rng = step.rng;
     w->step++;
     if (!prepare(p, n, &step, &input)) {
-        w->step--; /* A change is named by its step, so a step that is left out must not count. */
+        /* A change takes its id from w->step, and a replay has to give it the same id. */
+        w->step--;
         return;
     }
     if (listener != NULL) {
@@ -263,7 +265,8 @@ static void play_step(struct player *p, struct tape_step step)
     }
 }
 
-/* Unless the run is stuck, its violation happened in none of the tape's steps, and is not kept. */
+/* Ends the faults, and checks that the cluster recovers. Only a lack of progress counts here. Any
+ * other violation is dropped, because the steps that lead to it are not on the tape. */
 static void demand_progress(struct player *p)
 {
     struct random_world *w = &p->world;

@@ -1,5 +1,4 @@
-/* random_recorder.h - writes the steps of a run onto a tape, and names the messages that it sends.
- */
+/* random_recorder.h - writes a run's steps onto a tape, and names the messages that it sends. */
 #ifndef SYNOD_LAB_RANDOM_RANDOM_RECORDER_H
 #define SYNOD_LAB_RANDOM_RANDOM_RECORDER_H
 

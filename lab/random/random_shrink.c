@@ -144,8 +144,7 @@ static void move_earlier(struct tape *t, struct range range, struct rng *rng)
     free(moved);
 }
 
-/* Lets the nodes carry out their output at once, which makes later steps of their disks needless.
- */
+/* Lets the nodes carry out their output at once, so that later disk steps can be dropped. */
 static void hasten_output(struct tape *t, struct range range, struct rng *rng)
 {
     enum tape_output output = rng_chance(rng, 3, 4) ? TAPE_OUTPUT_ALL : TAPE_OUTPUT_UNSYNCED;
