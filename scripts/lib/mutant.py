@@ -44,6 +44,11 @@ def make(*words):
                     f"-j{len(os.sched_getaffinity(0))}", *words], HANG_SECONDS)
 
 
+def seed_of(red: dict[str, str]) -> int:
+    """The number in the seed of a sweep's run, such as 13 in "raft:13"."""
+    return int(red["seed"].split(":")[1])
+
+
 class Mutant:
     """A patch and its head: lines `word: text` up to the first empty one."""
 
@@ -132,20 +137,32 @@ class Mutant:
             seeds -= RANDOM_BATCH
         return None, runs
 
-    def sweep(self, start, seeds, seconds):
+    def sweep(self, start: int, seeds: int, seconds: float | None) -> tuple[dict[str, str] | None, int]:
+        """A void run ends a sweep too, but it has not found the mutant. So the search goes on with the next seed."""
         result = os.path.join(self.folder, "sweep.json")
-        if os.path.exists(result):
-            os.remove(result)
-        limit = ["--seconds", str(seconds)] if seconds else []
-        code, text = run([self.program, "sweep", "--engine", ",".join(self.engines), "--from", str(start),
-                          "--seeds", str(seeds), *limit, "--jobs", "1", "--until-red",
-                          "--no-reach", "--quiet", "--run-limit", "60", "--json", result], HANG_SECONDS)
-        if code not in (0, 1) or not os.path.exists(result):
-            return {"property": "", "text": f"sweep ended with {code}: {text[-200:]}", "seed": "?"}, 0
-        with open(result, encoding="utf-8") as file:
-            data = json.load(file)
-        reds = sorted(data["reds"], key=lambda red: int(red["seed"].split(":")[1]))
-        return (reds[0] if reds else None), data["runs"]
+        end = start + seeds
+        seconds_left = seconds or math.inf
+        runs = 0
+        while start < end and seconds_left > 0:
+            if os.path.exists(result):
+                os.remove(result)
+            limit = ["--seconds", str(math.ceil(seconds_left))] if seconds else []
+            code, text = run([self.program, "sweep", "--engine", ",".join(self.engines), "--from", str(start),
+                              "--seeds", str(end - start), *limit, "--jobs", "1", "--until-red",
+                              "--no-reach", "--quiet", "--run-limit", "60", "--json", result], HANG_SECONDS)
+            if code not in (0, 1) or not os.path.exists(result):
+                return {"property": "", "text": f"sweep ended with {code}: {text[-200:]}", "seed": "?"}, runs
+            with open(result, encoding="utf-8") as file:
+                data = json.load(file)
+            runs += data["runs"]
+            reds = [red for red in data["reds"] if not red["void"]]
+            if reds:
+                return min(reds, key=seed_of), runs
+            if data["void"] == 0:
+                break
+            start = max(map(seed_of, data["reds"])) + 1
+            seconds_left -= data["real_us"] / 1e6
+        return None, runs
 
     def play(self):
         for runs, engine in enumerate(self.engines, 1):
