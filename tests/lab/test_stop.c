@@ -139,6 +139,17 @@ TEST(test_stop_crash_cuts_it_short)
     assert_string_equal(story.text, "stop 1, crash 1, restart 1, ");
 }
 
+/* The leader cannot notice the signal before its next turn, so it still leads at the transfer. */
+TEST(test_stop_leader_takes_no_request_for_a_transfer)
+{
+#define LED_BY_1 LOAD "at 0.5s transfer 2\nat 1s transfer 1\n"
+    struct story story;
+    run("raft", LED_BY_1 "at 2s transfer 3\n", &story);
+    assert_non_null(strstr(story.text, "transfer 3, "));
+    run("raft", LED_BY_1 "at 2s stop 1\nat 2s transfer 3\n", &story);
+    assert_null(strstr(story.text, "transfer 3, "));
+}
+
 TEST(test_stop_pause_delays_it_beyond_the_end_of_the_faults)
 {
     struct story story;
