@@ -104,6 +104,38 @@ TEST(test_story_a_sound_engine_gets_time_to_recover_from_very_slow_writes)
     tape_release(&tape);
 }
 
+/* Node 1 makes a write and handles its output as told. Returns whether it can then trim its log. */
+static bool trims_after(enum tape_output output)
+{
+    const struct tape_step steps[] = {
+        {.node = 1, .verb = TAPE_PUT, .output = output}, /* Only Basic Paxos takes this step. */
+        {.node = 1, .verb = TAPE_TIME_OUT, .output = output, .wait_us = TAPE_UNTIL_TIMER},
+        {.node = 1, .verb = TAPE_TRIM},
+    };
+    struct tape tape = {.setup = {.nodes = 3}};
+    struct tape played = {0};
+    struct consensus_options *options = &tape.setup.model.options;
+    test_engine_init(&tape.setup.model, engine, 1, 3);
+    options->pre_vote = options->check_quorum = options->quorum_connected = false;
+    rng_init(&tape.setup.rng, 1);
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        (void) tape_append(&tape, &steps[i]);
+    }
+    player_play(&tape, (struct player_options) {0}, &played);
+    assert_string_equal(played.result.violation, "");
+    const bool trims = played.steps[played.count - 1].verb == TAPE_TRIM;
+    tape_release(&played);
+    tape_release(&tape);
+    return trims;
+}
+
+TEST(test_story_a_trim_never_overtakes_a_write)
+{
+    assert_true(trims_after(TAPE_OUTPUT_ALL));
+    assert_false(trims_after(TAPE_OUTPUT_UNSYNCED));
+    assert_false(trims_after(TAPE_OUTPUT_NONE));
+}
+
 /* Writes the story of the first red seed into `story`, with single spaces between its words. */
 static void first_story(const struct engine_ops *broken, char story[STORY_SIZE])
 {
