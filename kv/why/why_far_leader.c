@@ -88,11 +88,15 @@ static uint64_t quorum_round_trip_us(const struct why_views *views, const struct
     return shortest_us;
 }
 
-static bool is_preferred(const Api__ConfigurationMember *leader,
-                         const Api__ConfigurationResponse *known)
+/* Returns whether the operator's priorities already say who leads: they prefer the leader to
+ * another voter, or they prefer a ready voter, which gets the lead without further help. */
+static bool priorities_decide(const Api__ConfigurationMember *leader,
+                              const Api__ConfigurationResponse *known)
 {
     for (size_t i = 0; i < u64_min(known->n_members, NODES_MAX); i++) {
-        if (is_voter(known->members[i]) && known->members[i]->priority < leader->priority) {
+        const Api__ConfigurationMember *m = known->members[i];
+        const bool takes_over = m->ready && m->priority > leader->priority;
+        if (is_voter(m) && (m->priority < leader->priority || takes_over)) {
             return true;
         }
     }
@@ -100,7 +104,7 @@ static bool is_preferred(const Api__ConfigurationMember *leader,
 }
 
 /* Returns the view of the voter that is nearest to a quorum among the ready ones with the leader's
- * priority, or NULL. A voter of higher priority gets the lead without the operator's help. */
+ * priority, or NULL. */
 static const struct why_view *nearest_rival(const struct why_views *views,
                                             const struct why_quorum *quorum)
 {
@@ -132,7 +136,7 @@ void why_far_leader(struct findings *list, const struct why_views *views,
     const Api__ConfigurationResponse *known = quorum->witness->known;
     const struct why_view *own = why_view_of(views, leader->id);
     const struct why_view *rival = nearest_rival(views, quorum);
-    if (own == NULL || rival == NULL || is_preferred(leader, known) || is_busy(views)) {
+    if (own == NULL || rival == NULL || priorities_decide(leader, known) || is_busy(views)) {
         return;
     }
     const uint64_t own_us = quorum_round_trip_us(views, own, quorum);

@@ -9,8 +9,8 @@
 
 #include "kv/why/why.h"
 
-/* Adds a warning about such a leader, unless a priority prefers it, or load may be what slows its
- * links. `quorum` is that of `views`. */
+/* Adds a warning about such a leader, unless a priority prefers it or a ready voter, or load may be
+ * what slows its links. `quorum` is that of `views`. */
 void why_far_leader(struct findings *list, const struct why_views *views,
                     const struct why_quorum *quorum);
 

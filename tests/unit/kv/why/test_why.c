@@ -424,6 +424,15 @@ TEST(test_why_far_leader_that_a_priority_prefers_gets_no_warning)
     assert_has(findings_of(&views), "'synod member update n5 --priority 0'");
 }
 
+TEST(test_why_far_leader_gets_no_warning_while_a_preferred_voter_is_ready)
+{
+    const struct why_views views = views_at(far_leader);
+    set_priority(&views, 2, 1);
+    assert_null(strstr(findings_of(&views), "far away"));
+    KNOWN(views, 4)->members[1]->ready = false;
+    assert_has(findings_of(&views), "update n3 --priority 1");
+}
+
 TEST(test_why_busy_links_do_not_make_a_leader_far)
 {
     const struct why_views views = views_at(far_leader);
