@@ -275,6 +275,8 @@
     X(DISK_READS_STALL, "disk_reads_stall", MARK_ANY)                                              \
     /* A preferred voter does not get the lead, because its way to a quorum has become slow. */    \
     X(PRIORITY_QUORUM_SLOW, "priority_quorum_slow", MARK_LEADERS)                                  \
+    /* A member that has failed as the leader has since led for long enough to be forgiven. */     \
+    X(PRIORITY_FORGIVEN, "priority_forgiven", MARK_LEADERS)                                        \
     /* A node that stops gracefully waits: for its peers to take over, for its open calls, and */  \
     /* for its clients to disconnect. */                                                           \
     X(SHUTDOWN_AWAITS_PEERS, "shutdown_awaits_peers", MARK_ANY)                                    \

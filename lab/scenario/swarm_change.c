@@ -13,6 +13,9 @@ enum {
     UPGRADES_PERCENT = 12,
     PRIORITIES_PERCENT = 25,
     PRIORITY_DRAWN_MAX = 2,
+    LONG_LEAD_PERCENT = 60, /* of the seeds that can go on calmly, which are about one in nine */
+    CALM_CALLS_MAX = 25000,
+    CALM_LOSS_PERMYRIAD_MAX = 200,
     OCCASIONS_MAX = 12,
     CALL_BYTES = 100, /* that a call adds to the state, roughly */
 };
@@ -151,6 +154,51 @@ void swarm_slow_preferred(struct swarm *w)
             swarm_emit(w, step);
         }
     }
+}
+
+/* Returns whether the run could go on for `more_us` at little cost, and would keep one leader.
+ * A small disk would fill up, and a change of the engine may end in Basic Paxos. */
+static bool can_go_on_calmly(const struct swarm *w, uint64_t more_us)
+{
+    const struct scenario *s = w->s;
+    for (uint32_t i = 0; i < s->steps_count; i++) {
+        if (s->steps[i].kind == STEP_CHANGE && s->steps[i].what != SCENARIO_ENGINE_SAME) {
+            return false;
+        }
+    }
+    const uint64_t think_us = u64_max((s->think.min + s->think.max) / 2, 1);
+    return s->clients * more_us / think_us <= CALM_CALLS_MAX && !scenario_coordinates(s) &&
+           s->options[OPTION_DISK_SIZE] == 0 && s->loss_permyriad <= CALM_LOSS_PERMYRIAD_MAX;
+}
+
+/* After the other faults, a node gets the highest priority and freezes as the leader. It then leads
+ * until its failure is forgiven, and freezes again. Times count in the patiences of priority.h. */
+void swarm_long_lead(struct swarm *w)
+{
+    enum { PREFER_AT = 10, FREEZE_AT = 25, FREEZE_FOR = 4, AGAIN_AT = 500, END_AT = 515 };
+    struct scenario *s = w->s;
+    const uint64_t patience_us = w->election_us + s->options[OPTION_GOSSIP];
+    swarm_domain(w, DOMAIN_LONG_LEAD);
+    const uint32_t node = swarm_node(w);
+    if (!swarm_chance(w, LONG_LEAD_PERCENT) || s->nodes == 1 || w->victim[node] ||
+        swarm_is_calm(w) || !can_go_on_calmly(w, END_AT * patience_us)) {
+        return;
+    }
+    const uint64_t begin_us = s->length_us;
+    s->length_us += END_AT * patience_us;
+    swarm_add(w, (struct scenario_step) {.at_us = begin_us, .kind = STEP_HEAL});
+    swarm_add(w, (struct scenario_step) {
+                     .at_us = begin_us, .kind = STEP_RESTART, .a = SCENARIO_NODE_ALL});
+    swarm_add(w, (struct scenario_step) {.at_us = begin_us + PREFER_AT * patience_us,
+                                         .kind = STEP_PRIORITIZE,
+                                         .a = node,
+                                         .what = PRIORITY_DRAWN_MAX + 1});
+    struct scenario_step freeze = {.kind = STEP_PAUSE, .a = node};
+    freeze.for_us = FREEZE_FOR * patience_us;
+    freeze.at_us = begin_us + FREEZE_AT * patience_us;
+    swarm_add(w, freeze);
+    freeze.at_us = begin_us + AGAIN_AT * patience_us;
+    swarm_add(w, freeze);
 }
 
 /* Most nodes get the new program. Around each raise, one may get the old one again (U1, U2). */

@@ -121,7 +121,9 @@ static void observe(struct leadership *l)
         if (facts.priority != l->records[peer->slot].priority) {
             leader_review_reset(l->review, peer);
         }
-        priority_observe(&l->priority, &l->records[peer->slot], &facts);
+        if (priority_observe(&l->priority, &l->records[peer->slot], &facts)) {
+            context_mark(l->ctx, MARK_PRIORITY_FORGIVEN);
+        }
     }
 }
 

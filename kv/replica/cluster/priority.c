@@ -96,16 +96,18 @@ static void judge_lost_lead(const struct priority *p, struct priority_record *re
     record->led_us = 0;
 }
 
-static bool forgiven(const struct priority *p, const struct priority_record *record)
+static bool failed_long_ago(const struct priority *p, const struct priority_record *record)
 {
-    bool long_ago =
-        p->now_us >= record->failed_us + FORGIVEN_PROBATIONS * probation_us(p, FAILURES_MAX);
-    bool led_long = record->leads_since_us != 0 &&
-                    p->now_us >= record->leads_since_us + FORGIVEN_LEAD_PATIENCES * p->patience_us;
-    return long_ago || led_long;
+    return p->now_us >= record->failed_us + FORGIVEN_PROBATIONS * probation_us(p, FAILURES_MAX);
 }
 
-void priority_observe(const struct priority *p, struct priority_record *record,
+static bool has_led_long(const struct priority *p, const struct priority_record *record)
+{
+    return record->leads_since_us != 0 &&
+           p->now_us >= record->leads_since_us + FORGIVEN_LEAD_PATIENCES * p->patience_us;
+}
+
+bool priority_observe(const struct priority *p, struct priority_record *record,
                       const struct priority_facts *facts)
 {
     bool restarted = facts->incarnation != record->incarnation;
@@ -113,8 +115,9 @@ void priority_observe(const struct priority *p, struct priority_record *record,
         record->changed_us = p->now_us;
     }
     record->leads_since_us = since(p, record->leads_since_us, facts->leads && !restarted);
+    bool redeemed = record->failures > 0 && has_led_long(p, record);
     /* An operator who sets a new priority expects it to count soon. */
-    if (facts->priority != record->priority || forgiven(p, record)) {
+    if (facts->priority != record->priority || failed_long_ago(p, record) || redeemed) {
         record->failures = 0;
     }
     record->priority = facts->priority;
@@ -124,6 +127,7 @@ void priority_observe(const struct priority *p, struct priority_record *record,
     record->led_us = facts->leads ? p->now_us : record->led_us;
     record->linked_since_us = since(p, record->linked_since_us, facts->linked && !restarted);
     record->fit_since_us = since(p, record->fit_since_us, facts->fit && !restarted);
+    return redeemed;
 }
 
 bool priority_link_settled(const struct priority *p, const struct priority_record *record)

@@ -90,7 +90,9 @@ void priority_init(struct priority *p, uint64_t patience_us);
 
 /* Begins a round of gossip. Then call priority_observe for each member. */
 void priority_tick(struct priority *p, uint64_t now_us, enum priority_leader leader);
-void priority_observe(const struct priority *p, struct priority_record *record,
+
+/* Returns true if this round forgives the member's failures because it has led for long enough. */
+bool priority_observe(const struct priority *p, struct priority_record *record,
                       const struct priority_facts *facts);
 
 /* Whether the link has worked for so long that every other node must have it, too. */
