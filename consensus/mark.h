@@ -84,6 +84,8 @@
     X(PAXOS_REPAIR, "paxos_repair", MARK_PAXOS)                                                    \
     X(PAXOS_UNCONNECTED, "paxos_unconnected", MARK_PAXOS)                                          \
     X(PAXOS_SLOW_FORWARDS, "paxos_slow_forwards", MARK_PAXOS)                                      \
+    /* A short phase counts as slow, because the node is far from a quorum. */                     \
+    X(PAXOS_FAR_PHASE, "paxos_far_phase", MARK_PAXOS)                                              \
     X(PAXOS_READ_SAW_UNCHOSEN, "paxos_read_saw_unchosen", MARK_PAXOS)                              \
     /* a life began with accepted slots that are not known to be chosen */                         \
     X(PAXOS_ACCEPTED_RECOVERED, "paxos_accepted_recovered", MARK_PAXOS)                            \

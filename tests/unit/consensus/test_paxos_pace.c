@@ -59,10 +59,10 @@ static void prepare(struct pace_cost cost)
     }
 }
 
-/* Runs both phases at this cost for 20 seconds at most. Returns the proxy. */
+/* Runs both phases at this cost for 40 seconds at most. Returns the proxy. */
 static uint32_t proxy_after_both_phases(struct pace_cost cost)
 {
-    uint64_t end_us = e.now_us + 20000000;
+    uint64_t end_us = e.now_us + 40000000;
     while (e.now_us < end_us && pace.proxy == 0) {
         beat(NONE);
         prepare(cost);
@@ -98,7 +98,7 @@ TEST(test_pace_equally_slow_or_busier_node_proposes)
 /* Under an equal load, a node whose phases take n times as long has n times the bytes in flight. */
 TEST(test_pace_far_node_is_not_excused_by_its_bytes_in_flight)
 {
-    for (uint64_t us = 10000; us <= 400000; us += 2000) {
+    for (uint64_t us = 4000; us <= 400000; us += 2000) {
         start(FAST);
         beat(NONE);
         prepare(FAST);
@@ -110,8 +110,13 @@ TEST(test_pace_far_node_is_not_excused_by_its_bytes_in_flight)
 
 TEST(test_pace_node_that_is_near_or_as_far_as_its_peer_proposes)
 {
-    start(FAST);
-    assert_int_equal(proxy_after_both_phases((struct pace_cost) {9000, VALUE_BYTES}), 0);
+    start((struct pace_cost) {100, VALUE_BYTES});
+    assert_int_equal(proxy_after_both_phases((struct pace_cost) {1900, VALUE_BYTES}), 0);
+    for (uint64_t us = 2000; us <= 6000; us += 1000) { /* three zones */
+        start((struct pace_cost) {us, VALUE_BYTES});
+        const struct pace_cost own = {us * 19 / 10, VALUE_BYTES};
+        assert_int_equal(proxy_after_both_phases(own), 0);
+    }
     start((struct pace_cost) {80000, VALUE_BYTES});
     assert_int_equal(proxy_after_both_phases((struct pace_cost) {150000, VALUE_BYTES}), 0);
 }
