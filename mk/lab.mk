@@ -31,7 +31,6 @@ build/tests/engines/%.c: tests/engines/%.c
 
 # A copy of the template of release 1.8.0 must keep working. It joins the programs of the broken copies.
 OLD_COPY_PROGRAMS := $(OUT)/broken/synod-sim $(OUT)/broken/tests/contract/test_engine_contract
-RUN_BY_test_old_template.py := $(OLD_COPY_PROGRAMS)
 $(OLD_COPY_PROGRAMS): $(OBJ)/$(OUT)/broken/old-copy.o
 $(OUT)/broken/old-copy.c: tests/releases/template-1.8.0.txt
 	@mkdir -p $(@D)

@@ -1,3 +1,4 @@
+# run-tests: needs broken-engines
 """An engine that was copied from the template of release 1.8.0 still passes `make contract`.
 
 tests/releases/template-1.8.0.txt is that release's lab/engines/template.c, and must never change.
