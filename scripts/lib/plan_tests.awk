@@ -7,6 +7,7 @@ BEGIN {
   split(ENVIRON["ONLY"], groups, ",")
   is_chosen = split(ENVIRON["PATTERNS"], patterns, " ") > 0
   for (g in groups) if (groups[g] !~ "^(usual|" GROUP ")$") fail(groups[g], "there is no such group; see --help")
+  for (p in patterns) sub(/^\.\//, "", patterns[p])
   for (p in patterns) if (patterns[p] ~ /\.md$/) pages[patterns[p]] = reads_page["scripts/check-docs"] = 1
   for (page in pages) if ((getline line <page) < 0) fail(page, "there is no such page")
 }
@@ -21,6 +22,11 @@ END {
   for (a = 2; a < ARGC; a++) {
     describe(source = ARGV[a])
     for (g in groups) if (is_wanted() && is_in(groups[g])) print rank, name, queue, part(groups[g]), source, needs
+    # One of several named groups may well lack a word's tests, so there it is enough that they exist.
+    for (p in patterns) if (fits(patterns[p]) && (groups[1] != "usual" || is_in("usual"))) is_used[p] = 1
+  }
+  for (p in patterns) {
+    if (!is_used[p] && !(patterns[p] in pages)) fail(patterns[p], "this word chooses no test; tests/README.md has each folder's command")
   }
   exit failed
 }
@@ -53,9 +59,13 @@ function apply(line, file,    phrases, count, i) {
 }
 
 # A pattern may leave out the subject's folder, as in process/test_heal.py.
-function is_wanted(    p, short) {
+function fits(pattern,    short) {
   short = match(source, /^tests\/(unit|process)\//) ? substr(source, 1, RLENGTH) name : source
-  for (p in patterns) if (index(source, patterns[p]) || index(short, patterns[p])) return 1
+  return index(source, pattern) || index(short, pattern)
+}
+
+function is_wanted(    p) {
+  for (p in patterns) if (fits(patterns[p])) return 1
   return !is_chosen || source in reads_page
 }
 

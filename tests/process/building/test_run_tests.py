@@ -57,9 +57,11 @@ def tree(tmp_path):
         ("--only asan-quick", "plain seeded"),
         ("--only asan-test", "zebra marked reader plain seeded"),
         ("process/cli", "marked reader"),
-        ("kv/state test_slow test_client", "plain slow"),
+        ("kv/state test_slow", "plain slow"),
+        ("--only clients test_client", "client"),
         ("process/test_zebra.py unit/test_plain.c", "zebra plain"),
         (PAGE, "client reader check-docs"),
+        (f"./{PAGE} ./tests/unit/kv", "client reader plain check-docs"),
     ],
 )
 def test_groups_and_patterns_choose_these_tests_in_this_order(tree, words, names):
@@ -96,6 +98,13 @@ def test_a_test_without_a_clear_tier_stops_every_run(tree, name, text, error):
 def test_a_misspelled_group_or_page_is_refused(tree, words, error):
     done = run_tests(tree, *words.split())
     assert done.returncode == 2 and error in done.stderr
+
+
+@pytest.mark.parametrize("words", ["test_plain test_plian", "test_plain test_client", "--only clients client typo"])
+def test_a_word_that_chooses_nothing_is_refused_although_another_chooses_a_test(tree, words):
+    done = run_tests(tree, "--list", *words.split())
+    assert (done.returncode, done.stdout) == (2, "")
+    assert f"{words.split()[-1]}: this word chooses no test" in done.stderr
 
 
 def test_make_knows_every_need():
