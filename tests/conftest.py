@@ -1,6 +1,7 @@
-"""What pytest needs to know beyond pyproject.toml: the mark `needs`, and the lines that scripts/run-tests reads."""
+"""What pytest needs beyond pyproject.toml: the marks `needs` and `long`, and the lines that scripts/run-tests reads."""
 
 import os
+import re
 import shutil
 from collections import Counter
 from pathlib import Path
@@ -10,6 +11,15 @@ import pytest
 # A failed assertion shows its values in the fixtures, too.
 FIXTURES = [path.stem for path in Path(__file__).parent.glob("support/python/*.py")]
 pytest.register_assert_rewrite(*FIXTURES, "browser", "go_tests", "interface", "libraries")
+RUNS_LONG_CASES = r"pytest\.mark\.long|^# run-tests: .*\blong\b"
+
+
+def pytest_itemcollected(item):
+    """Refuses a long case that no tier would run. scripts/run-tests reads a test file, but not its helpers."""
+    if item.path.parent.name in ("clients", "pages"):  # These tiers run all their cases.
+        return
+    if item.get_closest_marker("long") and not re.search(RUNS_LONG_CASES, item.path.read_text(), re.M):
+        raise pytest.UsageError(f"{item.nodeid} gets the mark long from a helper; add '# run-tests: also in long'")
 
 
 def pytest_runtest_setup(item):

@@ -70,6 +70,19 @@ def test_a_sanitizer_report_fails_the_test_even_if_it_ignores_the_process(tmp_pa
     assert said[-1] == "1 passed, 1 failed" and any("SUMMARY: " in line for line in said), said
 
 
+def test_a_long_case_that_no_tier_would_run_fails_its_file(tmp_path: Path) -> None:
+    cases = """
+import pytest
+from fault_table import cells
+
+@pytest.mark.parametrize(("setup", "fault"), cells([(1, 1), (1, 2)], in_ci=[(1, 1)]))
+def test_cell(setup, fault):
+    pass
+"""
+    said = failed_run(tmp_path, cases)
+    assert any("# run-tests: also in long" in line for line in said), said
+
+
 def test_only_a_measured_stall_earns_a_rerun_and_the_summary_counts_it(lines):
     assert any("test_unexplained FAILED" in line for line in lines), lines
     assert any("test_command[0] FAILED" in line for line in lines), lines

@@ -1,4 +1,4 @@
-# run-tests: sanitized
+# run-tests: sanitized, also in long
 """A command that knows more nodes does no worse (docs/guide/command-line.md). tests/clients runs the table on etcd."""
 
 import contextlib

@@ -1,3 +1,4 @@
+# run-tests: also in long
 """Compare-and-swap on the command line. tests/clients runs the shared cases on etcd."""
 
 import pytest
@@ -48,6 +49,7 @@ def test_a_first_write_whose_session_is_evicted_applies_once_but_exits_with_8(c)
     assert c.get("i") == "new" and kvs(c, "i")[0]["version"] == 2
 
 
+# run_counter takes its script from "docs/guide/command-line.md". The quotes let T= find these cases.
 @pytest.mark.needs("jq")
 def test_the_counter_of_the_guide_repeats_only_after_8(tmp_path):
     stand_in = """synod() {
