@@ -15,6 +15,7 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -143,8 +144,11 @@ def lead(c, number):
                  .returncode == OK, f"node {number} to lead")
 
 
-def snapshot(c, sender, receiver, program):
-    """The receiver, which runs this program, falls behind the logs of the other two."""
+def snapshot(c, sender, receiver, program, head_start=False):
+    """The receiver, which runs this program, falls behind the logs of the other two.
+
+    It asks the first peer that it hears. Returns whether that was the sender. With `head_start`, the
+    other peer is frozen for half an election timeout, so that the sender wins that race."""
     other = 6 - sender - receiver
     lead(c, other)  # a node asks a follower; without a leader, the node behind it
     last = c[receiver].metric("synod_log_last_index") + 20
@@ -155,6 +159,10 @@ def snapshot(c, sender, receiver, program):
     seen = len(c[receiver].log())
     c.program = program
     c[receiver].start()
+    if head_start:
+        c[other].pause()
+        time.sleep(0.25)
+        c[other].resume()
     wait_for(lambda: "installed the snapshot" in c[receiver].log()[seen:], "a snapshot")
     wait_for(c[receiver].ready, f"/readyz of node {receiver}")
     return f"installed the snapshot of node {sender}" in c[receiver].log()[seen:]
@@ -165,7 +173,7 @@ def one_among_others(c, one, others):
     lead(c, 1)
     more_writes(c)
     snapshot(c, 2, 1, one)
-    assert any(snapshot(c, 1, 3, others) for _ in range(8)), "node 1 sent no snapshot"
+    assert any(snapshot(c, 1, 3, others, head_start=attempt > 0) for attempt in range(8)), "node 1 sent no snapshot"
 
 
 def up_and_back(before, after, engine):
