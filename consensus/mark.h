@@ -105,8 +105,6 @@
     X(MULTIPAXOS_NO_QUORUM_HEARD, "multipaxos_no_quorum_heard", MARK_MULTIPAXOS)                   \
     X(MULTIPAXOS_DISK_STUCK, "multipaxos_disk_stuck", MARK_MULTIPAXOS)                             \
     X(MULTIPAXOS_TRANSFER, "multipaxos_transfer", MARK_MULTIPAXOS)                                 \
-    /* A follower gives the successor that its leader has named time to take over. */              \
-    X(MULTIPAXOS_AWAITS_SUCCESSOR, "multipaxos_awaits_successor", MARK_MULTIPAXOS)                 \
     X(MULTIPAXOS_READ_BARRIER, "multipaxos_read_barrier", MARK_MULTIPAXOS)                         \
     X(MULTIPAXOS_READ_FORWARDED, "multipaxos_read_forwarded", MARK_MULTIPAXOS)                     \
     /* Leaders. A member with more working links gets the lead */                                  \
