@@ -91,19 +91,22 @@ static size_t find_nodes(struct arena *a, struct local_node ret_nodes[FOUND_MAX]
     return count;
 }
 
-bool local_nodes_list_default(struct arena *a, const char *dir)
+enum local_listing local_nodes_listing(struct arena *a, const char *dir, const char *endpoint)
 {
+    const char *path = text_in(a, "%s/cluster.yaml", dir);
     struct config *config = NULL;
-    bool found = false;
-    if (config_load(text_in(a, "%s/cluster.yaml", dir), &config, NULL) != OK) {
-        return false;
+    struct stat st;
+    /* A pipe could block the command, or be its standard input, which holds the value of a put. */
+    if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) || config_load(path, &config, NULL) != OK) {
+        return LOCAL_NO_CLUSTER;
     }
+    bool found = false;
     for (uint32_t i = 0; i < config->cluster.members_count && !found; i++) {
         const struct config_address *at = &config->cluster.members[i].client;
-        found = local_nodes_same(ENDPOINT_DEFAULT, address_text(at->host, at->port).text);
+        found = local_nodes_same(endpoint, address_text(at->host, at->port).text);
     }
     config_free(config);
-    return found;
+    return found ? LOCAL_LISTED : LOCAL_NOT_LISTED;
 }
 
 static bool default_is_vacant(void)
@@ -163,7 +166,7 @@ static const char *find_absent_owner(struct arena *a, const struct local_node *n
     const char *owner = NULL;
     for (size_t i = 0; i < count; i++) {
         if ((owner == NULL || strcmp(owner, nodes[i].dir) != 0) &&
-            local_nodes_list_default(a, nodes[i].dir)) {
+            local_nodes_listing(a, nodes[i].dir, ENDPOINT_DEFAULT) == LOCAL_LISTED) {
             if (owner != NULL) {
                 return NULL;
             }

@@ -28,7 +28,13 @@ const char *local_nodes_owner(struct arena *a, const char *const *endpoints, uin
 /* Returns whether an endpoint, as a user has typed it, is this HOST:PORT. */
 bool local_nodes_same(const char *endpoint, const char *address);
 
-/* Returns whether the cluster's file in `dir` is valid, and gives a node the default endpoint. */
-bool local_nodes_list_default(struct arena *a, const char *dir);
+enum local_listing {
+    LOCAL_NO_CLUSTER, /* The cluster's file is missing, invalid, or not a regular file. */
+    LOCAL_NOT_LISTED,
+    LOCAL_LISTED,
+};
+
+/* Returns whether the cluster's file in `dir` gives a node this endpoint, as a user types it. */
+enum local_listing local_nodes_listing(struct arena *a, const char *dir, const char *endpoint);
 
 #endif

@@ -73,16 +73,20 @@ const char *resolver_reached(struct arena *a, char *const *variables)
     return local_nodes_owner(a, endpoints, count);
 }
 
+/* Returns whether the cluster in `dir` has a node at the default endpoint. The name localhost
+ * matches both itself and 127.0.0.1. */
+static enum local_listing default_listing(struct arena *a, const char *dir)
+{
+    return local_nodes_listing(a, dir, text_in(a, "localhost%s", strchr(ENDPOINT_DEFAULT, ':')));
+}
+
 const char *resolver_bypassed(struct arena *a, char *const *variables)
 {
     const char *named = resolver_variable(variables, CLUSTER_DIR_VARIABLE);
     const char *dir = named != NULL ? named : CLUSTER_DIR_DEFAULT;
-    struct config *config = NULL;
-    if (local_nodes_list_default(a, dir) ||
-        config_load(text_in(a, "%s/cluster.yaml", dir), &config, NULL) != OK) {
+    if (default_listing(a, dir) != LOCAL_NOT_LISTED) {
         return NULL;
     }
-    config_free(config);
     /* After an edit of the file, the nodes keep their old addresses until they restart. */
     const char *owner = local_nodes_owner(a, (const char *const[]) {ENDPOINT_DEFAULT}, 1);
     char real[PATH_MAX];
@@ -111,7 +115,7 @@ static void note_ignored_choices(const struct resolver *r)
                        r->who);
     }
     const char *dir = resolver_variable(r->variables, CLUSTER_DIR_VARIABLE);
-    if (dir != NULL && !local_nodes_list_default(r->arena, dir)) {
+    if (dir != NULL && default_listing(r->arena, dir) != LOCAL_LISTED) {
         note_bypassed(r, "$" CLUSTER_DIR_VARIABLE, dir);
     } else if (dir == NULL && resolver_bypassed(r->arena, r->variables) != NULL) {
         note_bypassed(r, "./" CLUSTER_DIR_DEFAULT, CLUSTER_DIR_DEFAULT);

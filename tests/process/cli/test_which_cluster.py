@@ -81,6 +81,24 @@ def test_a_client_says_that_it_bypasses_the_cluster_of_its_directory(sh: Shell) 
     assert note not in sh("synod cluster down; synod snapshot save file --data-dir synod-data/n1")
 
 
+def test_a_cluster_at_localhost_is_not_bypassed(sh: Shell) -> None:
+    sh("synod cluster up -d -n 1; synod cluster down")
+    sh("sed -i s/127.0.0.1:2379/localhost:2379/ synod-data/cluster.yaml; grep localhost synod-data/cluster.yaml")
+    said = sh("synod put k v", UNREACHABLE)
+    assert "start a cluster" in said and "synod-data" not in said
+    sh("synod cluster up -d")
+    assert sh("synod put k v --timeout 1m") == "OK\n"
+
+
+@pytest.mark.parametrize("variable", ["", "SYNOD_CLUSTER_DIR=synod-data"])
+def test_a_client_reads_no_pipe_in_place_of_the_cluster_file(sh: Shell, variable: str) -> None:
+    sh("synod cluster up -d -n 1 --dir other; mkdir synod-data; ln -s /dev/stdin synod-data/cluster.yaml")
+    sh(f"printf hello | {variable} synod put k - --timeout 1m")
+    assert sh("synod get k --raw --dir other --timeout 1m") == "hello"
+    sh("rm synod-data/cluster.yaml; mkfifo synod-data/cluster.yaml")
+    assert "hello" in sh(f"{variable} synod get k --timeout 1m; rm synod-data/cluster.yaml")
+
+
 def test_a_client_without_tls_is_not_told_to_start_the_cluster_that_runs(sh: Shell) -> None:
     sh("synod cluster up -d -n 1 --tls")
     said = sh("synod put k v", UNREACHABLE)
