@@ -52,6 +52,8 @@
     /* a refused candidate asks for the log it lacks; and stands again with it */                  \
     X(RAFT_FETCH, "raft_fetch", MARK_RAFT)                                                         \
     X(RAFT_FETCHED, "raft_fetched", MARK_RAFT)                                                     \
+    /* A candidate fetches from a node that has a newer log, but an older term. */                 \
+    X(RAFT_FETCH_OLD_TERM, "raft_fetch_old_term", MARK_RAFT)                                       \
     X(RAFT_STEP_DOWN_TERM, "raft_step_down_term", MARK_RAFT)                                       \
     X(RAFT_NO_QUORUM_ANSWERS, "raft_no_quorum_answers", MARK_RAFT)                                 \
     X(RAFT_DISK_STUCK, "raft_disk_stuck", MARK_RAFT)                                               \

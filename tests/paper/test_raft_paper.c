@@ -502,6 +502,28 @@ TEST(test_raft_candidate_fetches_from_the_newest_log)
     assert_non_null(sent(RAFT_FETCH, 2));
 }
 
+/* R11: a pre-vote raises no term, so the newest log may be at a node that is a term behind. */
+TEST(test_raft_candidate_fetches_from_a_node_of_an_older_term)
+{
+    start_with(5, (struct hard_state){.epoch = 4, .commit = 1}, LOG(1));
+    pass(2 * ELECTION_US);
+    hear(5, RAFT_PREVOTE_REPLY, .epoch = 3, .reject = true, .hint = {3, 2}, .seen = 1 | 1 << 4);
+    const struct message *m = sent(RAFT_FETCH, 5);
+    assert_non_null(m);
+    assert_int_equal(m->epoch, 4);
+}
+
+/* The same refusal is merely late once the others' pre-votes have started an election. */
+TEST(test_raft_candidate_ignores_a_refused_prevote_of_the_term_before_its_election)
+{
+    start_with(3, (struct hard_state){.epoch = 4, .commit = 1}, LOG(1));
+    pass(2 * ELECTION_US);
+    hear(2, RAFT_PREVOTE_REPLY, .epoch = 5);
+    assert_int_equal(status().epoch, 5);
+    hear(3, RAFT_PREVOTE_REPLY, .epoch = 4, .reject = true, .hint = {3, 2}, .seen = 1 << 2);
+    assert_null(sent(RAFT_FETCH, 3));
+}
+
 /* Node 1 of five stands in term 4, and fetches from node 5. Returns the id of the request. */
 static uint64_t begin_fetch(void)
 {
