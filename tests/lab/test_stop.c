@@ -91,14 +91,16 @@ TEST(test_stop_all_nodes_at_once_wait_for_no_successor)
     }
 }
 
+/* Most of these clients make their first call during the restart. */
+#define LATE_CLIENTS "length 3s warm-up 1s\nclients 400 rate 200 sticky on\nmix put 1\n"
+
 TEST(test_stop_rolling_restart_fails_no_call)
 {
 #define ROLL "at 1s stop 1 for 300ms\nat 1.6s stop 2 for 300ms\nat 2.2s stop 3 for 300ms\n"
     static const char *const scripts[] = {
         LOAD ROLL,
         LOAD ROLL "option grpc on\n",
-        /* Most of these clients make their first call during the restart. */
-        "length 3s warm-up 1s\nclients 400 rate 200 sticky on\nmix put 1\n" ROLL,
+        LATE_CLIENTS ROLL,
     };
     struct story story;
     for (size_t i = 0; i < ARRAY_SIZE(ENGINES); i++) {
