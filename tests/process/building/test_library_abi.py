@@ -12,7 +12,7 @@ import subprocess
 
 import pytest
 
-from interface import upgrade_sources
+from releases import upgrade_sources
 from synod_cluster import ROOT, free_ports, wait_for
 
 pytestmark = pytest.mark.needs("git", "gcc", "readelf", "/sbin/ldconfig")
