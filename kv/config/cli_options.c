@@ -99,26 +99,15 @@ struct getopt_tables {
     char letters[2 * CLI_FLAGS_MAX + 2];
 };
 
-/* getopt_long abbreviates every flag that it knows, so it learns of a flag with FLAG_IN_FULL only
- * if a word spells that flag out. */
-static void make_tables(const struct cli_flag *flags, uint32_t count, int argc, char *const *argv,
-                        struct getopt_tables *t)
+static void make_tables(const struct cli_flag *flags, uint32_t count, struct getopt_tables *t)
 {
-    struct option *next = t->options;
     size_t n = 0;
     memset(t, 0, sizeof *t);
     t->letters[n++] = ':'; /* a missing argument is told apart */
     for (uint32_t i = 0; i < count; i++) {
         const int has_arg =
             FLAG_KIND(&flags[i]) == FLAG_SWITCH ? optional_argument : required_argument;
-        bool known = (flags[i].kind & FLAG_IN_FULL) == 0;
-        for (int k = 1; k < argc && !known; k++) {
-            known = strncmp(argv[k], "--", 2) == 0 &&
-                    strncmp(argv[k] + 2, flags[i].name, strlen(flags[i].name)) == 0;
-        }
-        if (known) {
-            *next++ = (struct option) {flags[i].name, has_arg, NULL, LONG_BASE + (int) i};
-        }
+        t->options[i] = (struct option) {flags[i].name, has_arg, NULL, LONG_BASE + (int) i};
         if (flags[i].letter != 0) {
             t->letters[n++] = flags[i].letter;
             if (FLAG_KIND(&flags[i]) != FLAG_SWITCH) {
@@ -337,7 +326,7 @@ static uint32_t count_literal(int argc, char *const *argv)
     return 0;
 }
 
-/* Like getopt, this takes a flag's letter and any beginning of its name. */
+/* This takes a flag's letter and any beginning of its name. */
 static const struct cli_flag *find_autocorrected(const struct cli_flag *flags, uint32_t count,
                                                  const char *word)
 {
@@ -381,7 +370,7 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
     struct getopt_tables tables;
     struct cli_args args = {.literal_count = count_literal(argc, argv)};
     ASSERT(flags_count <= CLI_FLAGS_MAX);
-    make_tables(flags, flags_count, argc, argv, &tables);
+    make_tables(flags, flags_count, &tables);
     opterr = 0;
     find_places(flags, flags_count, &tables, argc, argv, &args);
     optind = 0; /* glibc: forget an earlier parse */
@@ -400,9 +389,16 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
         }
         const struct cli_flag *flag = find_flag(flags, flags_count, value);
         ASSERT(flag != NULL);
+        const bool one_word = optarg != argv[optind - 1]; /* -wide is read as -w ide. */
+        const char *typed = argv[optind - (one_word ? 1 : 2)];
+        if (value >= LONG_BASE && strcspn(typed + 2, "=") != strlen(flag->name)) {
+            optopt =
+                0; /* getopt_long takes abbreviations, whose meaning a new flag could change. */
+            return bad_flag(who, flags, flags_count, '?', typed,
+                            lacks_value(who, &tables, argc, argv), error);
+        }
         note_repetition(who, flag, args.values[flag - flags].text, optarg);
         int err = set_value(who, flag, optarg, &args.values[flag - flags], error);
-        const bool one_word = optarg != argv[optind - 1]; /* -wide is read as -w ide. */
         if (err != OK && one_word && lacks_value(who, &tables, argc, argv)) {
             return TEXT_FAIL(error, err, "; " DASH_ADVICE);
         }

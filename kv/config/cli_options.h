@@ -28,12 +28,10 @@ enum cli_flag_kind {
     FLAG_DELAY,    /* --warmup 0: as FLAG_DURATION, but it may be 0 */
 };
 
-/* A row may add these to its kind. */
-enum {
-    FLAG_REQUIRED = 0x40, /* The command fails unless this text flag is given. */
-    FLAG_IN_FULL = 0x80,  /* The flag has no abbreviations, because older flags own them. */
-};
-#define FLAG_KIND(flag) ((enum cli_flag_kind)((flag)->kind & ~(FLAG_REQUIRED | FLAG_IN_FULL)))
+/* A row of a text flag may add this to its kind. The command then fails unless the flag is given.
+ */
+enum { FLAG_REQUIRED = 0x40 };
+#define FLAG_KIND(flag) ((enum cli_flag_kind)((flag)->kind & ~FLAG_REQUIRED))
 
 /* The digits of a macro as a string, so that a help text and the code share one default:
  * "how many nodes (default " HELP_NUMBER(NODES_DEFAULT) ")". It does not work for an enumerator. */

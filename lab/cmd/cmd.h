@@ -40,7 +40,7 @@ struct cmd_flag {
 #define CMD_STORE                                                                                  \
     {"store", 0, FLAG_TEXT, "STORE", .help = "with --real: the log's store, segments or leveldb"}
 #define CMD_CLASSIC                                                                                \
-    {"classic", 0, FLAG_SWITCH | FLAG_IN_FULL,                                                     \
+    {"classic", 0, FLAG_SWITCH,                                                                    \
      .help = "run a script without Synod's extensions to the papers, as compare --classic does"}
 #define CMD_NUMBER(name, letter, least, most, text)                                                \
     {name, letter, FLAG_NUMBER, "N", text, least, most, NULL}

@@ -70,12 +70,12 @@ static const struct cmd_flag flags[] = {
     {"replay", 0, FLAG_TEXT, "PATH",
      .help = "show the steps and states of a path that a violation printed"},
     {"random", .help = "try many random runs instead; also works with your own engine"},
-    {"seed", 0, FLAG_NUMBER | FLAG_IN_FULL, "N", "with --random: the seed of the first run (1)",
+    {"seed", 0, FLAG_NUMBER, "N", "with --random: the seed of the first run (1)",
      .most = INT64_MAX},
     CMD_NUMBER("runs", 0, 1, INT64_MAX,
                "with --random: at most N runs per engine (as many as fit into " HELP_NUMBER(
                    RANDOM_DEFAULT_SECONDS) " seconds)"),
-    {"steps", 0, FLAG_SWITCH | FLAG_IN_FULL,
+    {"steps", 0, FLAG_SWITCH,
      .help = "with --random: print every step of a red run instead of its story"},
     {0},
 };

@@ -214,7 +214,7 @@ static const struct cli_flag run_flags[] = {
                         NULL},
     [RUN_METRICS] = {"metrics", 0, FLAG_TEXT, "HOST:PORT",
                      "serve /metrics and /health at this address, without TLS", NULL},
-    [RUN_ROTATE] = {"rotate", 0, FLAG_SWITCH | FLAG_IN_FULL, NULL,
+    [RUN_ROTATE] = {"rotate", 0, FLAG_SWITCH, NULL,
                     "if the cluster has another history, rename DIR and start a new archive", NULL},
 };
 

@@ -16,7 +16,7 @@
 #define RESOLVER_ENDPOINTS_HELP                                                                    \
     "HOST:PORT,... or names of local nodes (default $SYNOD_ENDPOINTS, or " ENDPOINT_DEFAULT ")"
 #define RESOLVER_FLAG_DIR                                                                          \
-    {"dir", 0, FLAG_TEXT | FLAG_IN_FULL, "DIR", .help = "use the local cluster in this directory"}
+    {"dir", 0, FLAG_TEXT, "DIR", .help = "use the local cluster in this directory"}
 
 struct resolver {
     const char *who;        /* This begins the notes on stderr: "synod get". */

@@ -476,7 +476,7 @@ static const struct cli_flag flags[] = {
                "how long others wait if this process dies (default " HELP_NUMBER(
                    TTL_DEFAULT_S) "s)",
                NULL},
-    [F_WAIT] = {"wait", 0, FLAG_DELAY | FLAG_IN_FULL, "TIME",
+    [F_WAIT] = {"wait", 0, FLAG_DELAY, "TIME",
                 "exit with 1 if another client still holds it after this time", NULL},
     [F_LISTEN] = {"listen", 'l', FLAG_SWITCH, NULL, "print the current leader and each new one",
                   NULL},

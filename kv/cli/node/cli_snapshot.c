@@ -469,8 +469,8 @@ static int run_save(struct cli *cli, const struct cli_args *args)
 static const struct cli_flag save_flags[] = {
     {"format", 0, FLAG_CHOICE, "FORMAT", "synod (default), or etcd for 'etcdutl snapshot restore'",
      save_formats},
-    {"data-dir", 0, FLAG_TEXT | FLAG_IN_FULL, "DIR",
-     "last resort: save a stopped node's state, without its log", NULL},
+    {"data-dir", 0, FLAG_TEXT, "DIR", "last resort: save a stopped node's state, without its log",
+     NULL},
 };
 
 const struct cli_command cli_snapshot_save = {

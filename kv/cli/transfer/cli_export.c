@@ -23,8 +23,8 @@ enum { LINE_END_SIZE = sizeof "}\n" - 1 };
 
 static const struct cli_flag flags[] = {
     {"rev", 0, FLAG_NUMBER, "REV", "export the state at this revision (0: now)", NULL},
-    {"prefix", 0, FLAG_SWITCH | FLAG_IN_FULL, NULL,
-     "has no effect, because the argument is always a prefix", NULL},
+    {"prefix", 0, FLAG_SWITCH, NULL, "has no effect, because the argument is always a prefix",
+     NULL},
 };
 
 struct exporter {

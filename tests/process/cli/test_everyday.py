@@ -168,11 +168,12 @@ def test_nodes_that_are_only_in_the_file_do_not_pass_for_members():
         assert not Path(local.dir, "n2").exists()
 
 
-def test_released_abbreviations_keep_their_meaning(c):
-    assert c.cli("put", "zz", "1", "--t", "1m").returncode == OK
-    assert c.cli("get", "z", "--f", "--r", "0", "--cou").stdout == b"1\n"
-    assert b"lease" not in c.cli("export", "zz").stdout
-    assert c.cli("del", "zz", "--i").stdout == b"1\n"
+def test_a_flag_needs_its_whole_name(c):
+    c.put("zz", "1")
+    for line in "del z --pref", "del zz --time 5s", "del zz --time=5s", "put zz 2 --ignore-l":
+        result = c.cli(*line.split())
+        assert result.returncode == USAGE and b"; did you mean --" in result.stderr, result
+    assert c.cli("get", "zz", "--timeout=5s", "--rev", "0").stdout == b"zz\n1\n"
 
 
 def test_habits_of_etcdctl_draw_a_note(c):
