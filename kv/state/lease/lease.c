@@ -5,11 +5,11 @@
 #include "kv/state/lease/lease.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/state/auth/auth_internal.h"
+#include "kv/state/lease/key_listing.h"
 #include "kv/state/lease/lease_internal.h"
 #include "kv/state/mvcc/mvcc.h"
 #include "proto/pb.h"
@@ -17,8 +17,7 @@
 
 enum {
     AGES_HEARD_SIZE_MAX = 16 * 1024,
-    KEY_UNITS = 4,   /* of work, to find and copy a key of a lease */
-    LEASE_UNITS = 4, /* to renew or remove a lease */
+    LEASE_UNITS = 4, /* of work, to renew or remove a lease */
 };
 
 uint64_t leases_count(const struct state *s)
@@ -110,16 +109,18 @@ void lease_attach(struct state *s, int64_t id, struct bytes key)
     if (id != 0) {
         struct lease *lease = lease_find(s->leases, id);
         lease_keys_add(&lease->keys, key);
+        key_listings_tell(s, id, key);
         s->leases->keys_count++;
         lease->writer = lease->writer == auth_writer(s) ? lease->writer : 0;
     }
 }
 
-void lease_detach(struct leases *t, int64_t id, struct bytes key)
+void lease_detach(struct state *s, int64_t id, struct bytes key)
 {
     if (id != 0) {
-        lease_keys_remove(&lease_find(t, id)->keys, key);
-        t->keys_count--;
+        lease_keys_remove(&lease_find(s->leases, id)->keys, key);
+        key_listings_tell(s, id, key);
+        s->leases->keys_count--;
     }
 }
 
@@ -271,29 +272,6 @@ static ProtobufCMessage *apply_expire(struct run *run, const ProtobufCMessage *m
 
 /* ---- reads ---- */
 
-/* The smallest range that holds all keys of a lease that has some. */
-static struct index_range keys_range(const struct lease *lease, struct arena *a)
-{
-    const struct bytes last = lease_keys_last(&lease->keys);
-    uint8_t *end = arena_alloc(a, last.size + 1);
-    memcpy(end, last.data, last.size);
-    end[last.size] = 0;
-    return (struct index_range){lease_keys_from(&lease->keys, bytes_of(NULL, 0)),
-                                bytes_of(end, last.size + 1)};
-}
-
-/* Whether copying the lease's keys would take more than one step. */
-static bool keys_exceed_step(const struct state *s, const struct lease *lease)
-{
-    uint64_t work = (uint64_t) lease->keys.count * KEY_UNITS;
-    struct bytes key = {0};
-    for (size_t i = 0; i < lease->keys.count && work <= s->options.step; i++) {
-        key = lease_keys_after(&lease->keys, key);
-        work += key.size / 1024;
-    }
-    return work > s->options.step;
-}
-
 static ProtobufCMessage *read_ttl(struct run *run, const ProtobufCMessage *message)
 {
     const Api__LeaseTimeToLiveRequest *r = (const Api__LeaseTimeToLiveRequest *) message;
@@ -311,22 +289,9 @@ static ProtobufCMessage *read_ttl(struct run *run, const ProtobufCMessage *messa
     int64_t left_us = lease->ttl * LEASE_SECOND_US - lease_age_us(run->state->leases, lease);
     response->ttl = left_us > 0 ? (left_us - 1) / LEASE_SECOND_US : 0;
     response->grantedttl = lease->ttl;
-    if (r->keys && keys_exceed_step(run->state, lease)) {
-        /* Its list may change between two steps. The history of all keys does not. */
+    if (r->keys && lease->keys.count > 0) {
         struct span *span = result_span(run->res, &response->base, run->next);
-        const struct index_range range = keys_range(lease, &run->state->arena);
-        result_range(run->res, span, &range);
-        span->shape = (struct range_shape){.limit = lease->keys.count, .lease = lease->id};
-        span->keys_only = true;
-    } else if (r->keys) {
-        struct bytes key = {0};
-        response->n_keys = lease->keys.count;
-        response->keys = arena_alloc(&run->res->arena, response->n_keys * sizeof *response->keys);
-        for (size_t i = 0; i < response->n_keys; i++) {
-            key = arena_copy(&run->res->arena, lease_keys_after(&lease->keys, key));
-            response->keys[i] = PB_DATA(key);
-            run->res->pub.work += KEY_UNITS + key.size / 64;
-        }
+        key_listing_begin(run->state, run->res, span, lease);
     }
     return &response->base;
 }

@@ -3,6 +3,7 @@
  *
  *     lease.c         the part: requests
  *     lease_keys.c    the keys of one lease
+ *     key_listing.c   a list of those keys, made in steps
  *     lease_outlook.c renewals behind a paused command
  *     lease_rows.c    rows written and restored; the journal of renewals
  *     lease_timer.c   this node's timers
@@ -94,7 +95,7 @@ bool leases_list_next(struct leases *t, struct result *res);
 
 /* `key` is the index's own copy of a live key. The lease exists, or is 0 for none. */
 void lease_attach(struct state *s, int64_t id, struct bytes key);
-void lease_detach(struct leases *t, int64_t id, struct bytes key);
+void lease_detach(struct state *s, int64_t id, struct bytes key);
 
 /* ---- lease_rows.c ---- */
 

@@ -88,12 +88,11 @@ void lease_keys_remove(struct lease_keys *keys, struct bytes key)
     }
 }
 
-static struct bytes first_key(const struct lease_keys *keys, struct bytes bound, bool inclusive)
+struct bytes lease_keys_from(const struct lease_keys *keys, struct bytes from)
 {
     struct bytes found = {0};
     for (const struct lease_key *node = keys->root; node != NULL;) {
-        int order = bytes_compare(key_of(node), bound);
-        if (order > 0 || (order == 0 && inclusive)) {
+        if (bytes_compare(key_of(node), from) >= 0) {
             found = key_of(node);
             node = node->left;
         } else {
@@ -103,23 +102,30 @@ static struct bytes first_key(const struct lease_keys *keys, struct bytes bound,
     return found;
 }
 
-struct bytes lease_keys_from(const struct lease_keys *keys, struct bytes from)
+uint32_t lease_keys_after(const struct lease_keys *keys, struct bytes key,
+                          struct bytes ret_keys[LEASE_KEYS_BATCH])
 {
-    return first_key(keys, from, true);
-}
-
-struct bytes lease_keys_after(const struct lease_keys *keys, struct bytes key)
-{
-    return first_key(keys, key, false);
-}
-
-struct bytes lease_keys_last(const struct lease_keys *keys)
-{
-    const struct lease_key *node = keys->root;
-    while (node->right != NULL) {
-        node = node->right;
+    /* This stack holds the ancestors that are still to come. If it overflows, it loses its oldest
+     * nodes, which come after a whole batch of others and so are not needed. */
+    const struct lease_key *path[LEASE_KEYS_BATCH];
+    uint32_t depth = 0;
+    uint32_t count = 0;
+    for (const struct lease_key *node = keys->root; count < LEASE_KEYS_BATCH;) {
+        if (node == NULL && depth == 0) {
+            break;
+        }
+        if (node == NULL) {
+            node = path[--depth % LEASE_KEYS_BATCH];
+            ret_keys[count++] = key_of(node);
+            node = node->right;
+        } else if (count > 0 || bytes_compare(key_of(node), key) > 0) {
+            path[depth++ % LEASE_KEYS_BATCH] = node;
+            node = node->left;
+        } else {
+            node = node->right;
+        }
     }
-    return key_of(node);
+    return count;
 }
 
 void lease_keys_shed(struct lease_keys *keys)

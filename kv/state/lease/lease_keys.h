@@ -14,6 +14,8 @@
 
 struct lease_key;
 
+enum { LEASE_KEYS_BATCH = 64 };
+
 /* All zero is the empty set. */
 struct lease_keys {
     struct lease_key *root;
@@ -28,12 +30,12 @@ void lease_keys_remove(struct lease_keys *keys, struct bytes key);
 
 /* Returns the first key that is not below `from`, or empty bytes if there is none. */
 struct bytes lease_keys_from(const struct lease_keys *keys, struct bytes from);
-/* Returns the first key that is above `key`, or empty bytes if there is none. */
-struct bytes lease_keys_after(const struct lease_keys *keys, struct bytes key);
-/* Returns the last key of a set that is not empty. */
-struct bytes lease_keys_last(const struct lease_keys *keys);
+/* Gives the first keys that are above `key`, in order, and returns how many. Only at the end of the
+ * set are they fewer than a batch. */
+uint32_t lease_keys_after(const struct lease_keys *keys, struct bytes key,
+                          struct bytes ret_keys[LEASE_KEYS_BATCH]);
 
-/* Frees one key of a set that is not empty, and does not read the bytes of any key. */
+/* Frees the first key of a set that is not empty, and does not read the bytes of any key. */
 void lease_keys_shed(struct lease_keys *keys);
 
 #endif

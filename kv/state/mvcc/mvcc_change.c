@@ -84,7 +84,7 @@ struct ProtobufCMessage *mvcc_put(struct run *run, const struct ProtobufCMessage
     }
     index_put(m->index, record.key, run->next, record.lease, &old, &new);
     if (old.lease != new.lease) {
-        lease_detach(run->state->leases, old.lease, new.key);
+        lease_detach(run->state, old.lease, new.key);
         lease_attach(run->state, new.lease, new.key);
     }
     m->keys_bytes += old.live ? 0 : new.key.size;
@@ -115,7 +115,7 @@ struct index_old mvcc_delete_key(struct run *run, struct bytes own_key)
     m->keys_bytes -= own_key.size;
     m->tombstone_rows_pending++;
     m->tombstones_pending += ROW_RECORD_KEY_SIZE + row_record_size(&record);
-    lease_detach(run->state->leases, old.lease, own_key);
+    lease_detach(run->state, old.lease, own_key);
     add_event(run, &record);
     run->state->task.work += DELETE_UNITS + own_key.size / UNIT_BYTES;
     return old;

@@ -77,7 +77,9 @@ TEST(test_lease_answers_in_steps_are_those_of_their_moment)
         assert_non_null(strstr(keys, "a b d e"));
         struct state_result *results[] = {look(LIST), look(API_TTL(2, .keys = true))};
         for (uint32_t i = 0; i < 2 * steps; i++) {
-            result_advance(results[i % 2], 1);
+            if (!results[i % 2]->done) {
+                result_advance(results[i % 2], 1);
+            }
         }
         answer(API_PUT("c", "", .lease = 2));
         answer(API_GRANT(6, 10));

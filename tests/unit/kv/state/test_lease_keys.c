@@ -33,7 +33,14 @@ TEST(test_lease_keys_random_changes_keep_the_order)
         assert_int_equal(keys.count, count);
         i = (uint32_t) rng_below(&rng, KEYS);
         assert_first(lease_keys_from(&keys, bytes_of(&names[i], 1)), i);
-        assert_first(lease_keys_after(&keys, bytes_of(&names[i], 1)), i + 1);
+        struct bytes batch[LEASE_KEYS_BATCH];
+        const uint32_t found = lease_keys_after(&keys, bytes_of(&names[i], 1), batch);
+        for (uint32_t k = 0; k < found; i = batch[k++].data[0]) {
+            assert_first(batch[k], i + 1);
+        }
+        if (found < LEASE_KEYS_BATCH) {
+            assert_first(bytes_of(NULL, 0), i + 1);
+        }
     }
     for (; count > 0; count--) {
         lease_keys_shed(&keys);

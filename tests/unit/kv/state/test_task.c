@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/hash/hash.h"
+#include "base/rng.h"
 #include "kv/state/auth/auth.h"
 #include "kv/state/lease/lease.h"
 #include "kv/state/mvcc/history.h"
@@ -241,12 +242,50 @@ TEST(test_task_list_of_the_keys_of_a_lease_skips_the_rest_of_the_store)
     fill();
     (void) answer(API_GRANT(LEASE + 1, 10));
     for (uint32_t i = 0; i < OWN; i++) {
-        (void) answer(API_PUT(key_of(KEYS / 2 + i), "v", .lease = LEASE + 1));
+        (void) answer(API_PUT(key_of(i * KEYS / OWN), "v", .lease = LEASE + 1));
     }
     struct state_result *result = complete(look(API_TTL(LEASE + 1, .keys = true)));
     assert_int_equal(((const Api__LeaseTimeToLiveResponse *) result->response)->n_keys, OWN);
-    assert_in_range(result->work, OWN, 2 * KEYS);
+    assert_in_range(result->work, OWN, 5 * OWN);
     state_result_free(result);
+}
+
+/* K1. Keys join, leave and return, the lease ends and its id is granted again, and all is swept. */
+TEST(test_task_list_of_the_keys_of_a_lease_is_that_of_its_revision)
+{
+    struct rng rng;
+    rng_init(&rng, 1);
+    fill();
+    (void) answer(API_GRANT(LEASE + 1, 10));
+    for (uint32_t round = 0; round < 12; round++) {
+        const char *keys = found(API_TTL(LEASE, .keys = true));
+        struct state_result *abandoned = look(API_TTL(LEASE, .keys = true));
+        struct state_result *result = look(API_TTL(LEASE, .keys = true));
+        for (uint32_t steps = 0; !result->done; steps++) {
+            if (round % 4 == 3 && steps == round) {
+                (void) answer(API_REVOKE(LEASE));
+                (void) answer(API_GRANT(LEASE, 10));
+            }
+            for (uint32_t i = 0; i < 8; i++) {
+                const char *key = key_of((uint32_t) rng_below(&rng, KEYS));
+                const int64_t leases[] = {LEASE, LEASE, LEASE, LEASE + 1, 0};
+                if (rng_chance(&rng, 1, 6)) {
+                    (void) del(key, "");
+                } else {
+                    (void) answer(API_PUT(key, "", .lease = leases[rng_below(&rng, 5)]));
+                }
+            }
+            if (steps == 5) {
+                assert_ok(compact(state_revision(test.s)));
+                settle();
+            }
+            const uint64_t work = result->work;
+            result_advance(result, 0);
+            assert_in_range(result->work - work, 0, 2 * STEP);
+        }
+        assert_string_equal(text_of(result), keys);
+        state_result_free(abandoned);
+    }
 }
 
 TEST(test_task_tombstones_are_no_backlog)
