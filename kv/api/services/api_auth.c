@@ -103,7 +103,8 @@ static void hash_next(struct api *a)
     struct api_password *p = queue->job;
     p->cost = api_options(a)->bcrypt_cost;
     bool fits = snprintf(p->text, sizeof p->text, "%s", given.password) <= PASSWORD_SIZE_MAX;
-    if (is_login(call) && fits) {
+    /* An empty password matches no hash, even if the user was added with one. */
+    if (is_login(call) && fits && given.password[0] != '\0') {
         struct bytes known;
         struct caller caller =
             auth_login(replica_state(api_replica(a)), bytes_str(given.name), &known);

@@ -360,7 +360,8 @@ static int new_password(struct cli *cli, char *word, char **ret_password)
     }
     if (colon != NULL) {
         *colon = '\0';
-        *ret_password = colon + 1;
+        *ret_password = arena_strdup(&cli->arena, colon + 1);
+        memset(colon + 1, '*', strlen(colon + 1)); /* Otherwise `ps` would show it to everybody. */
     } else {
         *ret_password = arena_alloc(&cli->arena, CLI_LOGIN_SIZE);
         err = cli_login_new_password(word, *ret_password, &cli->error);

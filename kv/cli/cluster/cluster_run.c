@@ -272,7 +272,7 @@ int cluster_spawn(const struct cli_env *env, const char *const *args, const char
     (void) posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
     if (log != NULL) {
         (void) posix_spawn_file_actions_addopen(&files, 1, log, O_WRONLY | O_CREAT | O_APPEND,
-                                                0666);
+                                                0600);
         (void) posix_spawn_file_actions_adddup2(&files, 1, 2);
     }
     (void) posix_spawnattr_init(&attributes);

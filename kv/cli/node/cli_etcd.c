@@ -57,7 +57,7 @@ static int redirect_log(struct cli *cli, const struct etcd_node *node)
     if (node->log_file == NULL) {
         return CLI_OK;
     }
-    int fd = open(node->log_file, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    int fd = open(node->log_file, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (fd < 0) {
         return cli_fail(cli, CLI_LOCAL, "cannot open %s for --log-outputs: %s", node->log_file,
                         strerror(errno));

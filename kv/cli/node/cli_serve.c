@@ -2,6 +2,8 @@
  * cli_serve.c - `synod serve`: checks its flags, and then starts a node or checks its file.
  */
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/diag.h"
 #include "base/mem.h"
@@ -136,8 +138,20 @@ static int read_join(struct cli *cli, const struct cli_args *args, struct serve 
         return cli_fail(cli, CLI_USAGE,
                         "--join with addresses alone needs --name, --peer and --client");
     }
+    if (s->ticket.pins_count > 0) { /* The token is a secret, and `ps` shows it to everybody. */
+        memset((char *) (uintptr_t) v[SERVE_JOIN].text, '*', strlen(v[SERVE_JOIN].text));
+    }
     s->options.join = &s->ticket;
     return CLI_OK;
+}
+
+/* The log names keys. A shell or an older release may have made its file readable by all. */
+static void make_log_private(void)
+{
+    struct stat st;
+    if (fstat(STDERR_FILENO, &st) == 0 && S_ISREG(st.st_mode)) {
+        (void) fchmod(STDERR_FILENO, st.st_mode & S_IRWXU); /* Another owner decides for itself. */
+    }
 }
 
 static int run_serve(struct cli *cli, const struct cli_args *given)
@@ -151,6 +165,9 @@ static int run_serve(struct cli *cli, const struct cli_args *given)
     if (!args.values[SERVE_CHECK].set) { /* already for a file that cannot be read */
         diag_set_sink(diag_stderr_sink, NULL);
         diag_set_json(strcmp(text_or(&args, SERVE_LOG_FORMAT, ""), "json") == 0);
+    }
+    if (args.values[SERVE_LOCAL_CLUSTER].set) {
+        make_log_private();
     }
     int code = read_join(cli, &args, &s);
     code = code != CLI_OK ? code : serve_load(cli, &args, &s);
