@@ -80,7 +80,7 @@ static int measure(const struct cmd_args *args, const struct engine_ops *engine,
     }
     if (r.crashed || r.unfinished) { /* There is nothing to measure. */
         (void) printf("%s, %s: %s\n", engine_name(engine), runs[faults], r.text);
-        return CMD_RED;
+        return r.crashed ? CMD_RED : CMD_USAGE;
     }
     double core = (double) u64_max(trial.cpu_us, 1) / 1e6;
     double virtual = (double) u64_max(r.virtual_us, 1) / 1e6;
@@ -162,7 +162,7 @@ static int run(const struct cmd_args *args, struct buf *error)
     }
     for (uint32_t i = 0; i < 2 * count && result >= 0; i++) {
         int one = measure(args, engines[i / 2], i % 2 == 1, &t, error);
-        result = one < 0 || one > result ? one : result;
+        result = one < 0 || one == CMD_RED || result == CMD_GREEN ? one : result;
     }
     table_text(&t, stdout, 0, false);
     int err = result < 0 ? result : write_files(args, &t, &files, error);
@@ -178,7 +178,7 @@ const struct cmd cmd_bench = {
         "Measures how many virtual seconds the simulator runs per CPU second. The\n"
         "cluster has the production defaults and serves 25 calls per second, first in a\n"
         "steady state and then with a fault every 5 s.\n",
-    .notes = "Exit codes: 0 measured; 1 a run was red; 2 usage error.\n",
+    .notes = "Exit codes: 0 measured; 1 a run was red; 2 usage error, or one did not finish.\n",
     .flags = {flags},
     .run = run,
 };

@@ -401,8 +401,8 @@ const struct cmd cmd_compare = {
              "  synod-sim compare --real crash-leader isolate-leader\n"
              "\n"
              "Exit codes: 0 every result was as its script expects; 1 one was not, or all\n"
-             "were skipped; 2 usage error, bad input, a void trial or unwritable output; 130\n"
-             "interrupted.\n",
+             "were skipped; 2 usage error, bad input, a trial that is void or did not finish,\n"
+             "or unwritable output; 130 interrupted.\n",
     .flags = {compare_flags, both_flags},
     .words_max = UINT32_MAX,
     .words = WORD_SCRIPT,

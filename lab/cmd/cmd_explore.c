@@ -300,7 +300,8 @@ const struct cmd cmd_explore = {
         "With --random, it tries hundreds of long runs a second instead, with held\n"
         "links and disks, crashes, reconfigurations and snapshots. It stops at the first\n"
         "violation, shrinks that run, and tells it in a few steps.\n",
-    .notes = "Exit codes: 0 no violation; 1 a violation; 2 usage error; 130 interrupted.\n",
+    .notes = "Exit codes: 0 no violation; 1 a violation; 2 usage error, or a random run that\n"
+             "did not finish; 130 interrupted.\n",
     .flags = {flags},
     .run = run,
 };

@@ -124,6 +124,9 @@ int cmd_random(const struct cmd_args *args, const struct engine_ops *engine, str
     if (result == OK) {
         print_summary(s, first, cpu_us);
         result = s->verdict.red ? CMD_RED : CMD_GREEN;
+        if (s->verdict.unfinished && s->result.violation[0] == '\0') {
+            result = CMD_USAGE;
+        }
     }
     pool_slots_free(s, 1, sizeof *s);
     return result;

@@ -51,7 +51,8 @@ static void execute(void *ctx, struct run_result *ret)
     buf_release(&error);
 }
 
-/* A trial without a verdict does not end the search, but keeps the script from being green. */
+/* A trial without a verdict keeps the script from being green. It ends the search only if it did
+ * not finish, because the next one would lack time or memory, too. */
 static enum verdict run_trials(struct suite *s, struct buf *error)
 {
     struct trial trial = {.execute = execute, .ctx = s, .scenario = &s->scenario};
@@ -73,8 +74,8 @@ static enum verdict run_trials(struct suite *s, struct buf *error)
                             : answered == 0 ? "no call was answered"
                                             : RUN_UNDECIDED_TEXT);
         } else if (r.unfinished) {
-            (void) printf("no verdict in trial %u: %s\n", i, r.text);
-            return VERDICT_RED;
+            (void) printf("VOID in trial %u: %s\n", i, r.text);
+            return VERDICT_VOID;
         } else if (!run_as_expected(&s->scenario, &r)) {
             (void) printf("RED in trial %u\n    %s%s", i, r.property,
                           r.property[0] == '\0' ? "" : " ");

@@ -165,8 +165,8 @@ const struct cmd cmd_sweep = {
         "Runs many seeds in parallel, each in its own process; a crash counts as red. At\n"
         "the end, it prints statistics and lists the red runs.\n"
         "\n"
-        "A run is void if the linearizability checker gave up on it. It fails the sweep,\n"
-        "too, and the JSON counts it under both \"red\" and \"void\".\n"
+        "A run is void if it did not finish, or the linearizability checker gave up on\n"
+        "it. It fails the sweep, too. The JSON counts it under \"void\", not \"red\".\n"
         "\n"
         "A large sweep also fails if something never happened in any run: a rarely taken\n"
         "path, a disk fault that no write ever hit, or clients that never got an answer.\n",

@@ -27,7 +27,10 @@ struct shrinker {
 static bool try_take(struct shrinker *sh, struct scenario *candidate)
 {
     bool red = false;
-    if (sh->tries < sh->options->tries_max && scenario_check(candidate, NULL) == OK) {
+    /* Without clients, the scenario would be void instead of green once its bug is fixed. */
+    bool loses_clients = scenario_has_clients(&sh->best) && !scenario_has_clients(candidate);
+    if (sh->tries < sh->options->tries_max && !loses_clients &&
+        scenario_check(candidate, NULL) == OK) {
         sh->tries++;
         red = sh->options->red(sh->options->ctx, candidate);
         if (red) {

@@ -11,6 +11,7 @@
 #include "base/hash/hash.h"
 #include "base/mem.h"
 #include "lab/cmd/cmd.h"
+#include "lab/run/outcome.h"
 
 enum {
     SAVE_US = 1000000, /* how often the file is written */
@@ -52,9 +53,10 @@ static void add_result(struct sweep *s, const struct sweep_slot *slot)
 {
     const struct run_result *r = &slot->result;
     uint64_t *t = s->totals[slot->job % s->options->engines_count];
-    const bool is_void = run_is_undecided(r);
+    const bool is_red = outcome_is_red(run_outcome(r));
+    const bool is_void = r->unfinished || run_is_undecided(r);
     t[TOTAL_RUNS]++;
-    t[TOTAL_RED] += r->red;
+    t[TOTAL_RED] += is_red;
     t[TOTAL_VOID] += is_void;
     t[TOTAL_VIRTUAL_US] += r->virtual_us;
     t[TOTAL_CPU_US] += slot->cpu_us;
@@ -67,15 +69,15 @@ static void add_result(struct sweep *s, const struct sweep_slot *slot)
     for (uint32_t i = 0; i < MARKS; i++) {
         t[TOTAL_MARKS + i] += r->marks[i];
     }
-    if ((r->red || is_void) && sweep_not_green(s) < SWEEP_REDS_MAX) {
+    if ((is_red || is_void) && sweep_not_green(s) < SWEEP_REDS_MAX) {
         struct sweep_red *red = &s->reds[sweep_not_green(s)];
-        const char *text = is_void ? RUN_UNDECIDED_TEXT : r->text;
+        const char *text = run_is_undecided(r) ? RUN_UNDECIDED_TEXT : r->text;
         *red = (struct sweep_red) {.is_void = is_void, .job = slot->job, .at_us = r->at_us};
         memcpy(red->property, r->property, sizeof red->property);
         /* It becomes a line of a file. */
         (void) snprintf(red->text, sizeof red->text, "%.*s", (int) strcspn(text, "\n"), text);
     }
-    s->red += r->red;
+    s->red += is_red;
     s->voids += is_void;
     s->runs++;
 }

@@ -54,7 +54,7 @@ enum sweep_total {
 
 /* A run that has not passed. */
 struct sweep_red {
-    bool is_void; /* The checker gave up, so the run has no verdict. */
+    bool is_void; /* The run did not finish, or the checker gave up, so there is no verdict. */
     uint64_t job;
     uint64_t at_us;
     char property[8];

@@ -253,7 +253,8 @@ int compare_run(struct comparison *c, const struct compare_options *o, struct bu
         survey(c, &c->cells[i]);
         c->cells[i].unequal = lost_unequally(c, i / o->engines_count);
         c->wrong += c->cells[i].wrong > 0 ? 1 : 0;
-        c->voids += c->cells[i].wrong > 0 && c->cells[i].wrong == c->cells[i].voids ? 1 : 0;
+        uint32_t without_verdict = c->cells[i].voids + c->cells[i].cut_short;
+        c->voids += c->cells[i].wrong > 0 && c->cells[i].wrong == without_verdict ? 1 : 0;
         c->skipped += c->cells[i].count + c->cells[i].broken == 0 ? 1 : 0;
     }
     return OK;

@@ -221,4 +221,8 @@ void run_check_requirements(struct run *r, bool is_excused)
     if (r->result->unanswered && needs_an_answer && !run_is_void(r->result)) {
         (void) snprintf(r->result->unmet, sizeof r->result->unmet, RUN_UNANSWERED_TEXT);
     }
+    if (!scenario_has_clients(s) && !run_is_void(r->result)) {
+        (void) snprintf(r->result->unmet, sizeof r->result->unmet,
+                        "there is no client, so no answer was checked; write `clients 1` or more");
+    }
 }

@@ -128,6 +128,7 @@ static void count_failure(struct verify *v, uint32_t client, const char *text)
     target_copy_text(printable, text);
     (void) snprintf(v->error, sizeof v->error, "node %u: %s", endpoint + 1, printable);
     v->sample.failed++;
+    v->result.failed_since = true;
     if ((v->failing >> endpoint & 1) == 0) { /* This is all that a client sees of a fault. */
         run_fault_begins(v->run, 1U << (endpoint + 1), "calls to node %u began to fail (%.50s)",
                          endpoint + 1,
@@ -167,6 +168,10 @@ static void on_answer(void *ctx, uint32_t client, const struct run_answer *answe
         s->reads += !v->open[client].writes;
         s->answered[v->open[client].endpoint]++;
         s->slowest_us = u64_max(s->slowest_us, now_of(&v->world) - v->open[client].start_us);
+        if (v->open[client].writes && v->result.stop_reason == NULL) {
+            v->result.written_us = now_of(&v->world);
+            v->result.failed_since = false;
+        }
     } else {
         count_failure(v, client, answer->text);
     }

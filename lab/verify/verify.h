@@ -51,6 +51,9 @@ struct verify_result {
     uint32_t samples_count;
     const char *stop_reason;
     uint64_t stop_us;
+    /* The last write before stop_us succeeded at written_us, and a call may have failed since. */
+    uint64_t written_us;
+    bool failed_since;
     uint64_t writes;  /* This many writes were acknowledged, not counting failed comparisons. */
     uint64_t deletes; /* This many of them have removed a key. */
     uint64_t lost;    /* This is a lower bound; see loss.h. */

@@ -18,6 +18,9 @@
 
 enum { LINES_MAX = 24, LINE_SIZE = 1024, POINTS_MAX = 600, MARKS_MAX = 40, NAME_SIZE = 96 };
 
+/* A shorter time without writes can be the ordinary wait between two of them. */
+enum { OUTAGE_MIN_US = 1000000 };
+
 static const struct {
     const char *word, *tone;
 } verdicts[] = {[VERIFY_GREEN] = {"green", "good"},
@@ -137,6 +140,10 @@ static void summarize(struct summary *s, const struct verify_result *r, const st
         counts[COUNT_WRITES_OK] + counts[COUNT_READS_OK], counts[COUNT_FAILED],
         counts[COUNT_UNKNOWN], (double) r->stop_us / 1e6);
     say_nodes(s, "Never answered:", t, r->silent);
+    if (r->failed_since && r->stop_us - r->written_us >= OUTAGE_MIN_US) {
+        say(s, "Outage: no write succeeded from %.1f s to the end, so that time checked little.",
+            (double) r->written_us / 1e6);
+    }
     if (r->verdict != VERIFY_RED) {
         say_coverage(s, r, t);
     }

@@ -155,7 +155,7 @@ class Mutant:
             with open(result, encoding="utf-8") as file:
                 data = json.load(file)
             runs += data["runs"]
-            reds = [red for red in data["reds"] if not red["void"]]
+            reds = [red for red in data["reds"] if not red["void"] or "did not finish" in red["text"]]
             if reds:
                 return min(reds, key=seed_of), runs
             if data["void"] == 0:
@@ -168,7 +168,8 @@ class Mutant:
         for runs, engine in enumerate(self.engines, 1):
             code, text = run([self.program, "run", "--engine", engine, "--scenario", self.scenario], HANG_SECONDS)
             broken = re.search(r"^  property +(\w+)", text, re.M)
-            void = text.startswith("VOID")  # the mutant got in the script's way, but was not found
+            # A void run means that the mutant got in the script's way, but was not found.
+            void = text.startswith("VOID") and "did not finish" not in text
             if code != 0 and not void:
                 return {"property": broken and broken[1], "text": text[-400:], "engine": engine,
                         "seed": self.scenario if broken else "?"}, runs

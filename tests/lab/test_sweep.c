@@ -103,7 +103,7 @@ static json_int_t number_of(const json_t *object, const char *key)
     return json_integer_value(json_object_get(object, key));
 }
 
-TEST(test_sweep_void_run_is_red_only_in_json)
+TEST(test_sweep_void_run_is_not_red)
 {
     const struct sweep_options options = raft_seeds(3);
     struct sweep s;
@@ -114,9 +114,9 @@ TEST(test_sweep_void_run_is_red_only_in_json)
     json_t *all = json_load_file(path, 0, NULL);
     const json_t *raft = json_array_get(json_object_get(all, "engines"), 0);
     const json_t *first = json_array_get(json_object_get(all, "reds"), 0);
-    assert_int_equal(number_of(all, "red"), 1);
+    assert_int_equal(number_of(all, "red"), 0);
     assert_int_equal(number_of(all, "void"), 1);
-    assert_int_equal(number_of(raft, "red"), 1);
+    assert_int_equal(number_of(raft, "red"), 0);
     assert_int_equal(number_of(raft, "void"), 1);
     assert_true(json_is_true(json_object_get(first, "void")));
     json_decref(all);

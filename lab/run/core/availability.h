@@ -50,6 +50,13 @@ struct availability {
     /* A node that owed an answer before the limit had passed, in this gap and in the longest. */
     uint32_t debtor, longest_debtor;
     bool tried, answered; /* Some call that needs a quorum was made, and some was answered. */
+    bool tried_write;
+    /* A fault that only sets the stage counts as the first one until another begins. */
+    struct {
+        bool happened, sets_stage;
+        uint64_t at_us;
+        bool write_answered; /* A write that began at at_us or later was answered. */
+    } first_fault;
     /* Unless NULL, this is told of each answered call that shows service. */
     void (*on_write)(void *ctx, uint32_t node, uint64_t sent_us);
     void *ctx;
@@ -60,6 +67,9 @@ struct availability {
 void availability_link_changes(struct availability *a, uint32_t from, uint32_t to);
 void availability_fault(struct availability *a, uint32_t node, const struct scenario_step *step);
 void availability_update(struct availability *a);
+
+/* Notes that a step has done harm. For `sets_stage`, see fault_log.h. */
+void availability_fault_begins(struct availability *a, bool sets_stage);
 
 /* The end of the faults does not hasten a slow sync that has begun, so its node may refuse calls
  * for a while. Returns whether the node is in that time, with one election timeout to spare. */

@@ -13,7 +13,7 @@ import json, sys
 flags = dict(zip(sys.argv, sys.argv[1:]))
 first, seeds = int(flags["--from"]), int(flags["--seeds"])
 failed = [seed for seed in (2, 4) if first <= seed < first + seeds][:1]
-reds = [{"seed": f"raft:{seed}", "void": seed == 2} for seed in failed]
+reds = [{"seed": f"raft:{seed}", "void": seed == 2, "text": ""} for seed in failed]
 runs = failed[0] - first + 1 if failed else seeds
 with open(flags["--json"], "w") as file:
     json.dump({"runs": runs, "void": failed.count(2), "real_us": runs * 1000000, "reds": reds}, file)

@@ -12,8 +12,10 @@ from pathlib import Path
 
 import pytest
 
+import synod_sim
 from synod_cluster import wait_for
 from synod_sim import GREEN, RED, SIM, USAGE, expect, path, work, write
+from verifier import UNDECIDED as UNDECIDED_CODE
 
 CALM = "length 3s\n"
 VOID = CALM + "require count joins 1\n"
@@ -40,8 +42,9 @@ OUTCOMES = {
     ),
     "stuck": (STUCK, "RED .*: a property was violated", RED, "RED 1/1 (R11, seed 1)", "red", RED),
     "violated": (STALE, "RED .*: a property was violated", RED, "RED 1/1 (K1, seed 1)", "red", RED),
-    "died": (ENDLESS, "RED .*: the run did not finish", RED, "died 1/1 (seed 1)", "died", RED),
-    "died-control": (ENDLESS + "expect red\n", "RED .*: the run did not finish", RED, "died 1/1 (seed 1)", "died", RED),
+    "died": (ENDLESS, "VOID .*: the run did not finish", USAGE, "died 1/1 (seed 1)", "died", USAGE),
+    "died-control": (ENDLESS + "expect red\n", "VOID .* did not finish", USAGE, "died 1/1 (seed 1)", "died", USAGE),
+    "no-clients": (CALM + "clients 0\n", "VOID .*", USAGE, "void 1/1 (seed 1)", "void", USAGE),
     "control": (
         STALE + "expect red K1\n",
         "green .*: red, as it should be",
@@ -103,9 +106,9 @@ def without_memory(*words):
 def test_a_run_without_memory_is_no_verdict(control):
     file = write("large.fault", "clients 16 value 100KiB\n" + control)
     advice = "(?s)did not finish, because memory ran out.*lower `length`"
-    said = expect(without_memory("run", file), RED, advice).stdout
+    said = expect(without_memory("run", file), USAGE, advice).stdout
     assert not re.search("violate|calls|answered|trace hash", said), said
-    said = expect(without_memory("compare", file, "--trials", "1", "--no-output"), RED, advice).stdout
+    said = expect(without_memory("compare", file, "--trials", "1", "--no-output"), USAGE, advice).stdout
     assert not re.search("FAILED|may have lost", said), said
 
 
@@ -116,7 +119,7 @@ def children(pid):
 @pytest.mark.parametrize(
     "fate, code, words",
     [
-        (signal.SIGKILL, RED, "(?s)RED .*: the run did not finish.*perhaps for lack of memory"),
+        (signal.SIGKILL, USAGE, "(?s)VOID .*: the run did not finish.*perhaps for lack of memory"),
         (signal.SIGABRT, GREEN, "(?s)red, as it should be.*exited on signal 6"),
     ],
 )
@@ -159,7 +162,7 @@ def test_a_comparison_blames_no_engine_for_a_real_node_that_is_killed():
             said = run.communicate(timeout=300)[0]
         finally:
             run.kill()
-    assert run.returncode == RED and "did not finish" in said and "FAILED" not in said, said
+    assert run.returncode == USAGE and "did not finish" in said and "FAILED" not in said, said
 
 
 # This library makes each run end by the signal in FATE, or else block forever. The clock of the supervising process
@@ -218,4 +221,34 @@ def test_the_picture_of_a_killed_run_shows_no_violation():
 @pytest.mark.parametrize("command", ["run", "run --real", "compare --trials 1", "compare --real --trials 1", "suite"])
 def test_the_time_limit_follows_the_script(command):
     file = write("long.fault", "length 400s\n")
-    expect(with_fate(None, *command.split(), file), RED, "did not finish within 1000 s of real time")
+    code = UNDECIDED_CODE if command == "suite" else USAGE
+    expect(with_fate(None, *command.split(), file), code, "did not finish within 1000 s of real time")
+
+
+@pytest.mark.needs("cc")
+@pytest.mark.parametrize("command", ["bench", "explore --random --runs 1"])
+def test_a_killed_run_is_not_red(command):
+    expect(with_fate(signal.SIGKILL, *command.split()), USAGE, "did not finish")
+
+
+@pytest.mark.parametrize("result", [None, "fail", "unknown"])
+def test_a_history_without_an_answer_has_no_verdict(result):
+    put = {"client": 1, "op": "put", "key": "k", "value": "v", "call_ns": 1, "return_ns": 2, "result": result}
+    file = write("history.jsonl", json.dumps(put) + "\n" if result else "")
+    expect(synod_sim.sim("check", file), UNDECIDED_CODE, "^no verdict: ")
+
+
+@pytest.mark.parametrize(
+    "faults, silent",
+    [
+        ("at 1s partition 1 | 2 | 3", True),
+        ("at 0s clock 1 drift 200ppm\nat 1s partition 1 | 2 | 3", True),
+        ("at 1s partition 1 | 2 3", False),
+        ("at 1s partition 1 | 2 | 3 for 500ms", False),
+        ("", False),
+    ],
+)
+def test_the_quiet_line_says_if_no_write_succeeded_after_the_first_fault(faults, silent):
+    result = synod_sim.sim("run", write("split.fault", f"length 5s\n{faults}\n"), "-e", "raft", "-q")
+    [line] = expect(result, GREEN).stdout.splitlines()
+    assert line.endswith("no write succeeded from the first fault to the end") == silent, line

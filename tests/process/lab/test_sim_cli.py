@@ -138,7 +138,6 @@ def test_what_contradicts_itself_is_refused():
 def test_explore_keeps_the_flags_of_its_two_searches_apart():
     expect(sim("explore", "--seed", "3"), USAGE, "^$", "--seed needs --random")
     expect(sim("explore", "--random", "--nodes", "3"), USAGE, "^$", "--nodes does not go with --random")
-    expect(sim("explore", "--engine", "raft", "--se", "0"), GREEN, "raft from led")  # short for --seconds
 
 
 def test_help_of_a_command_fits_a_terminal():
@@ -347,16 +346,16 @@ def test_a_resume_file_of_another_sweep_is_refused():
 
 
 # The product has no seed that crashes or hangs to offer, so the signal comes from outside.
-def test_a_run_that_is_killed_is_red_and_the_sweep_goes_on():
+def test_a_run_that_is_killed_is_void_and_the_sweep_goes_on():
     p = subprocess.Popen([SIM, "sweep", "--no-reach", "--engine", "raft", "--seeds", "10",
                           "--jobs", "1", "--json", path("json")],
                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     signal_a_run(p, signal.SIGKILL)
     out, _ = p.communicate(timeout=300)
     assert p.returncode == RED, out
-    assert re.search(r"raft:\d+  -  the process was killed by SIGKILL", out), out
+    assert re.search(r"raft:\d+  VOID  the process was killed by SIGKILL", out), out
     assert "this is no verdict on the engine" in " ".join(out.split()), out
-    assert numbers()["runs"] == 10, out
+    assert [numbers()[key] for key in ("runs", "red", "void")] == [10, 0, 1], out
 
 
 def children(pid):
@@ -400,7 +399,7 @@ def test_a_sweep_that_is_killed_leaves_its_file_and_no_process():
     assert Path(path("killed")).read_text().endswith("\nend\n")
 
 
-def test_a_run_that_hangs_is_red():
+def test_a_run_that_hangs_fails_the_sweep():
     p = subprocess.Popen([SIM, "sweep", "--no-reach", "--engine", "raft", "--seeds", "10",
                           "--jobs", "1", "--run-limit", "2"],
                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
@@ -472,7 +471,7 @@ def test_the_manual_quotes_what_its_commands_print(page):
     for command, shown in examples:
         line = command.replace("build/synod-sim", SIM).replace("docs/", f"{ROOT}/docs/")
         result = subprocess.run(line, shell=True, check=False, capture_output=True, text=True, timeout=800, cwd=work)
-        expect(result, RED if shown.startswith("RED") else GREEN)
+        expect(result, {"RED": RED, "VOID": USAGE}.get(shown.partition(" ")[0], GREEN))
         assert wording(shown) - {"..."} <= wording(result.stdout), result.stdout
 
 

@@ -56,6 +56,19 @@ def test_store_that_stays_down_has_no_verdict_and_the_advice_removes_the_keys():
         assert keys(c) == []
 
 
+def test_summary_says_that_no_write_succeeded_under_the_fault():
+    with Cluster(1) as c:
+        c.start()
+        with Verifier(c, *PATIENT) as v:
+            v.wait_each_kind()
+            c.kill()
+            wait_for(lambda: len(re.findall(r"^ *\d+s +0 +0 +[1-9]", v.output(), re.M)) >= 3, "an outage")
+            v.interrupt()
+            wait_for(lambda: "Stopped" in v.output(), "the load to end")
+            c.start()
+            v.ends(GREEN, r"Outage: no write succeeded from [\d.]+ s to the end")
+
+
 def test_quota_lowers_the_budget_then_stops_the_load_and_then_refuses_it():
     with Cluster(1, sections={"limits": {"quota_bytes": "1MiB"}}) as c:
         c.start()
