@@ -8,7 +8,8 @@
 #include "kv/client/client.h"
 #include "proto/refusal.h"
 
-/* The first match counts. */
+/* The first match counts. client_retry.c takes each of these for a refusal if it begins with
+ * REFUSAL_ETCD, except for the timeout. */
 static const struct {
     const char *words;
     int err;
@@ -28,6 +29,14 @@ static const struct {
     {"grpc: received message", ERR_TOO_LARGE},
     {"larger than max", ERR_ANSWER_TOO_LARGE},
     {"too many operations", ERR_TOO_MANY_OPS},
+    {"too many requests", ERR_TOO_MANY_REQUESTS},
+    {"key is not provided", ERR_KEY_EMPTY},
+    {"key not found", ERR_KEY_NOT_FOUND},
+    {"value is provided", ERR_VALUE_PROVIDED},
+    {"lease is provided", ERR_LEASE_PROVIDED},
+    {"duplicate key given", ERR_DUPLICATE_KEY},
+    {"lease already exists", ERR_LEASE_EXISTS},
+    {"too large lease TTL", ERR_LEASE_TTL},
     {"is a future revision", ERR_FUTURE_REVISION},
     {"has been compacted", ERR_COMPACTED},
     {"lease not found", ERR_LEASE_NOT_FOUND},

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "kv/client/client.h"
 #include "net/http/grpc.h"
+#include "proto/refusal.h"
 #include "tests/support/fake_etcd.h"
 #include "tests/support/test.h"
 
@@ -596,6 +597,14 @@ TEST(test_client_write_is_unknown_unless_the_server_itself_says_no)
         {{FAKE_STATUS, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"}, false},
         {{FAKE_STATUS, GRPC_UNIMPLEMENTED, "unknown service or method"}, false},
         {{FAKE_STATUS, GRPC_ABORTED, "synod: member 1 is the last voter"}, false},
+        /* etcd's proxy gives every error the status Unknown. */
+        {{FAKE_STATUS, GRPC_UNKNOWN, "etcdserver: request timed out"}, true},
+        {{FAKE_STATUS, GRPC_UNKNOWN, "etcdserver: no leader"}, true},
+        {{FAKE_STATUS, GRPC_UNKNOWN, "etcdserver: server stopped"}, true},
+        {{FAKE_STATUS, GRPC_UNKNOWN, "etcdserver: an error of a later release"}, true},
+        {{FAKE_STATUS, GRPC_UNKNOWN, "etcdserver: key not found"}, false},
+        {{FAKE_STATUS, GRPC_UNKNOWN, "etcdserver: permission denied"}, false},
+        {{FAKE_STATUS, GRPC_FAILED_PRECONDITION, "too large" REFUSAL_APPLIED}, true},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -606,6 +615,19 @@ TEST(test_client_write_is_unknown_unless_the_server_itself_says_no)
             assert_int_equal(call(write)->outcome, CLIENT_REFUSED);
             assert_int_equal(results[0].r.unknown, write && cases[i].unknown);
         }
+    }
+}
+
+TEST(test_client_write_that_meets_the_quota_is_unknown_only_at_etcd)
+{
+    for (int synod = 0; synod < 2; synod++) {
+        restart(1, synod);
+        start_client();
+        assert_int_equal(call(true)->outcome, CLIENT_OK); /* Now it knows the server. */
+        fake_etcd_then(servers[0],
+                       (struct fake_answer) {FAKE_STATUS, GRPC_RESOURCE_EXHAUSTED,
+                                             "etcdserver: mvcc: database space exceeded"});
+        assert_int_equal(call(true)->unknown, !synod);
     }
 }
 
