@@ -3,8 +3,9 @@
  *
  * It follows protobuf's JSON mapping: a field has its name in the .proto file or that name in camel
  * case; an integer is a number or a string; bytes are base64 in either alphabet, with or without
- * padding; an enum is a name or a number; null is no value. Unknown fields and unknown names of
- * enums are ignored, as in etcd.
+ * padding; an enum is a name or a number; null is no value. Unknown fields are ignored, as in etcd.
+ * An enum's name may have any letter case, and an unknown one is refused. etcd takes both for the
+ * default value, which can invert a compare.
  *
  * It builds no tree and keeps no text. So the time of a call follows the size of its piece, and the
  * memory is that of the message.

@@ -64,6 +64,15 @@ TEST(test_json_to_pb_every_type_comes_back)
            NULL);
 }
 
+TEST(test_json_to_pb_enum_name_has_any_case_and_an_unknown_one_is_refused)
+{
+    expect(TXN, "{'compare':[{'result':'not_equal','target':'Mod'}]}",
+           "{'compare':[{'result':'NOT_EQUAL','target':'MOD'}]}");
+    expect(TXN, "{'compare':[{'result':'!='}]}", BAD("result", "unknown enum name"));
+    expect(TXN, "{'compare':[{'result':'3'}]}", BAD("result", "unknown enum name"));
+    expect(RANGE, "{'sort_order':''}", BAD("sort_order", "unknown enum name"));
+}
+
 TEST(test_json_to_pb_other_spellings_are_accepted)
 {
     expect(RANGE,
@@ -72,7 +81,7 @@ TEST(test_json_to_pb_other_spellings_are_accepted)
     expect(RANGE, "{'limit':1.50e1,'revision':'-100E-2','minModRevision':0e999999999999999999999}",
            "{'limit':'15','revision':'-1'}");
     expect(RANGE,
-           "{'key':null,'limit':0,'keys_only':false,'sort_order':'NEW','Key':1,'key\\u0000':1,"
+           "{'key':null,'limit':0,'keys_only':false,'sort_order':'none','Key':1,'key\\u0000':1,"
            "'new':[{'key':'!','limit':[null,1.5,[]]},'\\/']}",
            "{}");
     expect(STATUS, "{'version':'\\u00e4\\u20AC\\ud83d\\ude00\\t','leader':18446744073709551615}",
