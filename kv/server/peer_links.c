@@ -82,6 +82,31 @@ static bool stays(const struct peer_link *p, const struct replica_status *status
     return false;
 }
 
+static void forget_proofs(struct peer_link *p)
+{
+    peer_proofs_clear(&p->answered);
+    peer_proofs_clear(&p->dialled_in);
+}
+
+void peer_links_recheck(struct peer_links *l)
+{
+    const uint64_t reloads = server_tls_reloads(l->context->peer_tls);
+    if (reloads == l->reloads) {
+        return;
+    }
+    l->reloads = reloads;
+    for (struct peer_link *p = l->peers; p < l->peers + ARRAY_SIZE(l->peers); p++) {
+        if (peer_proofs_withdrawn(&p->answered, l->context) ||
+            peer_proofs_withdrawn(&p->dialled_in, l->context)) {
+            DIAG_WARN("disconnected node %u (%s): its certificate is revoked or no longer trusted",
+                      p->id, p->name);
+            forget_proofs(p);
+            transport_remove_peer(l->transport, p->id);
+            peer_dial(l->transport, p->id, p->address.text); /* It may have a new certificate. */
+        }
+    }
+}
+
 void peer_links_update(struct peer_links *l)
 {
     struct replica_status status;
@@ -89,6 +114,7 @@ void peer_links_update(struct peer_links *l)
     for (struct peer_link *p = l->peers; p < l->peers + ARRAY_SIZE(l->peers); p++) {
         if (p->id != 0 && !stays(p, &status)) {
             transport_remove_peer(l->transport, p->id);
+            forget_proofs(p);
             *p = (struct peer_link) {0};
         }
     }
@@ -194,6 +220,11 @@ int peer_check_certificate(const struct server_context *context, const uint8_t *
     if (hello->certificate_refused && o->peer_tls.cert != NULL) {
         return TEXT_FAIL(why, ERR_INVALID, "it refuses this node's certificate; its log says why");
     }
+    if (hello->certificate_refused && !o->as_etcd && o->tls.cert != NULL) {
+        return TEXT_FAIL(why, ERR_INVALID,
+                         "it refuses tls.cert, which this node shows because it has no "
+                         "tls.peer_cert; its log says why");
+    }
     if (hello->certificate_refused && context->replica == NULL) { /* This node is joining. */
         return TEXT_FAIL(why, ERR_INVALID, "it requires a peer certificate; set %s on this node",
                          o->as_etcd ? "--peer-cert-file and --peer-key-file"
@@ -213,8 +244,12 @@ int peer_check_certificate(const struct server_context *context, const uint8_t *
     ERR_IGNORE(address_split(dialled != NULL ? dialled : hello->claim.peer, &host, &port));
     /* Every node is a server to its peers, and a certificate that is only for a client must not
      * make its owner a member. So a client certificate never replaces the other one. */
-    const struct tls_demands server = {host.text, o->peer_names, o->peer_hosts, false};
-    const struct tls_demands client = {NULL, o->peer_names, o->peer_hosts, true};
+    const struct tls_demands server = {.host = host.text,
+                                       .names = o->peer_names,
+                                       .hosts = o->peer_hosts};
+    const struct tls_demands client = {.names = o->peer_names,
+                                       .hosts = o->peer_hosts,
+                                       .client = true};
     const int err = server_tls_check(context->peer_tls, key, hello->certificate, &server, why);
     /* A stranger or a joiner is no reason to advise weaker settings. */
     if (hello->certificate.size == 0 && dialled != NULL) {
@@ -234,7 +269,7 @@ static int make_hello(void *ctx, uint32_t to, struct buf *out)
     hello.damage = to == 0 ? damage_bits(replica_damage(l->context->replica)) : 0;
     hello.urgent_lane = true;
     hello.client_urls = peer_links_client_urls(l, l->context->dir->data.id);
-    server_tls_prove(l->context->peer_tls, tls_identity_key(l->context->dir->key), to != 0, &hello);
+    peer_trust_prove(l->context, tls_identity_key(l->context->dir->key), to != 0, &hello);
     if (to == 0 && l->uncertified) { /* the replica's answer is to an earlier hello */
         hello.certificate_refused = true;
         hello.verdict = CLAIM_PENDING;
@@ -257,6 +292,10 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
                                      dialled == NULL ? NULL : dialled->address.text, why);
     }
     l->uncertified = err != OK && l->context->options->peer_tls.ca != NULL;
+    if (err == OK) {
+        err = peer_trust_check_newcomer(l->context, g->key, &hello, why);
+        l->uncertified = err != OK;
+    }
     if (err != OK) {
         return err;
     }
@@ -282,6 +321,9 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     struct peer_link *member = err == OK ? peer_links_find(l, hello.from) : NULL;
     if (member != NULL && urls != NULL && urls[strspn(urls, MEMBER_URL_CHARACTERS ",")] == '\0') {
         (void) snprintf(member->client_urls, MEMBER_TEXT_SIZE, "%s", urls); /* a node's own fit */
+    }
+    if (member != NULL && l->context->options->peer_tls.ca != NULL) {
+        peer_proofs_keep(dialled != NULL ? &member->answered : &member->dialled_in, &hello);
     }
     *ret_peer = hello.from;
     return err;
@@ -511,6 +553,9 @@ void peer_links_close(struct peer_links *l)
 void peer_links_release(struct peer_links *l)
 {
     ASSERT(l->transport == NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(l->peers); i++) {
+        forget_proofs(&l->peers[i]);
+    }
     arena_release(&l->arena);
     buf_release(&l->head);
 }

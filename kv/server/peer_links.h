@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "base/error.h"
+#include "kv/server/access/peer_trust.h"
 #include "kv/server/disk_workers.h"
 
 enum {
@@ -31,6 +32,10 @@ struct peer_link {
     bool urgent_lane; /* its latest answer to a hello offered one */
     bool dropped;     /* this node dropped a message from it, and has not told the replica yet */
     struct logged_reason news; /* why it is not connected */
+
+    /* With tls.peer_ca, the certificates of its latest accepted hello in each direction. */
+    struct peer_proofs answered;
+    struct peer_proofs dialled_in;
 
     /* What status_log.c has last logged about the peer. */
     bool sending;    /* it gets a snapshot */
@@ -61,6 +66,7 @@ struct peer_links {
     uint32_t refused_next;                             /* counts the refusals that were logged */
     uint64_t refused_ms;                               /* when the last refusal was logged */
     bool uncertified;        /* the last hello was refused for its certificate */
+    uint64_t reloads;        /* of the TLS files, when the peers' certificates were last checked */
     uint64_t frames_refused; /* dropped because the log's disk was too far behind */
     uint64_t stale_seen;     /* after ERR_STALE: the writes that a peer has seen of this node */
     uint32_t stale_configuration; /* after ERR_STALE: that peer's configuration */
@@ -91,6 +97,9 @@ void peer_links_release(struct peer_links *l);
 
 /* Dials the replica's peers as they are now, and no others. */
 void peer_links_update(struct peer_links *l);
+
+/* After a reload, disconnects the peers whose certificates are revoked or no longer trusted. */
+void peer_links_recheck(struct peer_links *l);
 
 /* Sends the messages, and frees them. */
 void peer_links_send(struct peer_links *l, struct list *messages);

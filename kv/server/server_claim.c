@@ -218,7 +218,7 @@ static int make_hello(void *ctx, uint32_t to, struct buf *out)
     struct peer_hello hello;
     (void) to;
     join_hello(&c->applicant, &hello);
-    server_tls_prove(c->server->context.peer_tls, tls_identity_key(c->key), true, &hello);
+    peer_trust_prove(&c->server->context, tls_identity_key(c->key), true, &hello);
     return wire_hello_encode(&hello, out);
 }
 

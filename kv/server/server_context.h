@@ -24,10 +24,11 @@ struct server_context {
     struct uv_loop_s *loop;
     struct datadir *dir;
     struct replica *replica;
-    struct server_tls *peer_tls; /* the certificates for peers */
-    char name[MEMBER_TEXT_SIZE]; /* of this member */
-    uint64_t tick_us;            /* the time that the replica was told last */
-    struct error error;          /* the first fatal error; then the next turn ends the run */
+    struct server_tls *peer_tls;   /* the certificates for peers */
+    struct server_tls *client_tls; /* those for clients */
+    char name[MEMBER_TEXT_SIZE];   /* of this member */
+    uint64_t tick_us;              /* the time that the replica was told last */
+    struct error error;            /* the first fatal error; then the next turn ends the run */
 };
 
 /* Microseconds of the monotonic clock. Any thread. */

@@ -37,10 +37,11 @@ struct server_tls {
     bool for_peers;
     pthread_t thread;
 
-    uv_mutex_t mutex; /* of the next seven */
+    uv_mutex_t mutex; /* of the next eight */
     uv_cond_t wake;
     struct tls_files moved; /* the thread makes them its `files` */
     struct tls_context *context;
+    uint64_t reloads;
     bool renewed; /* the context is newer than `proof` */
     bool refused; /* the files are of no use */
     bool reading;
@@ -120,6 +121,7 @@ static void reload(struct server_tls *t, const struct tls_texts *texts, struct b
     t->context = err == OK ? next : t->context;
     t->renewed = t->renewed || err == OK;
     t->refused = err != OK;
+    t->reloads += err == OK;
     uv_mutex_unlock(&t->mutex);
     tls_context_free(unused);
     if (err == OK) {
@@ -375,6 +377,40 @@ int server_tls_check(struct server_tls *t, const uint8_t key[TLS_KEY_SIZE], stru
     int err = tls_proof_check(t->context, key, proof, demands, why);
     uv_mutex_unlock(&t->mutex);
     return err;
+}
+
+bool server_tls_would_pass(struct server_tls *t, struct bytes proof, const char *hosts)
+{
+    uv_mutex_lock(&t->mutex);
+    const bool passes = tls_proof_would_pass(t->context, proof, hosts);
+    uv_mutex_unlock(&t->mutex);
+    return passes;
+}
+
+/* ---- Open connections after a reload */
+
+uint64_t server_tls_reloads(struct server_tls *t)
+{
+    uv_mutex_lock(&t->mutex);
+    const uint64_t reloads = t->reloads;
+    uv_mutex_unlock(&t->mutex);
+    return reloads;
+}
+
+bool server_tls_client_withdrawn(struct server_tls *t, const struct tls_channel *channel)
+{
+    uv_mutex_lock(&t->mutex);
+    const bool withdrawn = tls_channel_withdrawn(channel, t->context);
+    uv_mutex_unlock(&t->mutex);
+    return withdrawn;
+}
+
+bool server_tls_peer_withdrawn(struct server_tls *t, struct bytes proof, bool client)
+{
+    uv_mutex_lock(&t->mutex);
+    const bool withdrawn = tls_proof_withdrawn(t->context, proof, client);
+    uv_mutex_unlock(&t->mutex);
+    return withdrawn;
 }
 
 /* ---- Metrics */

@@ -53,6 +53,15 @@ MUST_USE int server_tls_check(struct server_tls *t, const uint8_t key[TLS_KEY_SI
                               struct bytes proof, const struct tls_demands *demands,
                               struct buf *why);
 
+/* Works like tls_proof_would_pass with the newest authorities. */
+bool server_tls_would_pass(struct server_tls *t, struct bytes proof, const char *hosts);
+
+/* Counts how often new files have taken effect. After a change, the caller checks its connections
+ * with the next two, which work like tls_channel_withdrawn and tls_proof_withdrawn. */
+uint64_t server_tls_reloads(struct server_tls *t);
+bool server_tls_client_withdrawn(struct server_tls *t, const struct tls_channel *channel);
+bool server_tls_peer_withdrawn(struct server_tls *t, struct bytes proof, bool client);
+
 /* When the certificate in use expires, since 1970; 0 without TLS. */
 int64_t server_tls_expiry_s(struct server_tls *t);
 

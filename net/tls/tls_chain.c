@@ -143,6 +143,28 @@ bool tls_chain_verify(X509_STORE_CTX *store, uint32_t purpose)
     return revoked == NULL || refuse(store, revoked, X509_V_ERR_CERT_REVOKED);
 }
 
+int tls_chain_check(const struct tls_context *c, STACK_OF(X509) * shown, bool client,
+                    enum tls_dates dates)
+{
+    X509_STORE_CTX *store = X509_STORE_CTX_new();
+    const bool ready =
+        store != NULL && X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(c->context),
+                                             sk_X509_value(shown, 0), shown) == 1;
+    ASSERT(ready); /* only memory can lack */
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(store),
+                                     SSL_CTX_get_security_level(c->context));
+    if (dates == TLS_IGNORE_DATES) {
+        X509_STORE_CTX_set_flags(store, X509_V_FLAG_NO_CHECK_TIME);
+    }
+    const bool valid = tls_chain_verify(store, client ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
+    const int reason = X509_STORE_CTX_get_error(store);
+    X509_STORE_CTX_free(store);
+    if (valid) {
+        return X509_V_OK;
+    }
+    return reason != X509_V_OK ? reason : X509_V_ERR_UNSPECIFIED;
+}
+
 static int verify(X509_STORE_CTX *store, void *ctx)
 {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());

@@ -414,6 +414,22 @@ struct bytes tls_channel_name(const struct tls_channel *c)
     return buf_bytes(&c->name);
 }
 
+bool tls_channel_withdrawn(const struct tls_channel *c, const struct tls_context *context)
+{
+    ASSERT(c->stream.accepted && c->stream.secured);
+    X509 *leaf = SSL_get0_peer_certificate(c->stream.ssl);
+    if (leaf == NULL) {
+        return false;
+    }
+    /* At a server, OpenSSL's chain lacks the leaf. */
+    STACK_OF(X509) *shown = sk_X509_dup(SSL_get_peer_cert_chain(c->stream.ssl));
+    const int count = sk_X509_unshift(shown, leaf);
+    ASSERT(count > 0); /* It fails only without memory. */
+    const int reason = tls_chain_check(context, shown, true, TLS_IGNORE_DATES);
+    sk_X509_free(shown);
+    return reason != X509_V_OK;
+}
+
 const char *tls_channel_reason(const struct tls_channel *c)
 {
     return c->reason[0] != '\0' ? c->reason : tls_reason(&c->stream);

@@ -127,6 +127,10 @@ bool tls_channel_secured(const struct tls_channel *c);
  * none, or one that has no common name, several, or a NUL in it. */
 struct bytes tls_channel_name(const struct tls_channel *c);
 
+/* Whether this newer context has revoked the certificate of a node's client, or no longer trusts
+ * its CA. An expiry is nobody's decision, so it does not count. The handshake must be over. */
+bool tls_channel_withdrawn(const struct tls_channel *c, const struct tls_context *context);
+
 /* Whether the client has offered HTTP/1.1 in its handshake, whatever was chosen. */
 bool tls_channel_offers_http1(const struct tls_channel *c);
 

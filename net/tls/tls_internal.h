@@ -68,6 +68,13 @@ void tls_chain_setup(struct ssl_ctx_st *context, struct stack_st_X509 *trusted);
  * says why not. */
 bool tls_chain_verify(struct x509_store_ctx_st *store, uint32_t purpose);
 
+enum tls_dates { TLS_CHECK_DATES, TLS_IGNORE_DATES };
+
+/* Works like tls_chain_verify outside a handshake, for a client's or a server's certificates, of
+ * which the leaf is the first. Returns X509_V_OK, or the reason. */
+int tls_chain_check(const struct tls_context *c, struct stack_st_X509 *shown, bool client,
+                    enum tls_dates dates);
+
 /* ---- tls_channel.c */
 
 /* Appends the certificate's common name as UTF-8, unless it has none, several, or a NUL in it.

@@ -105,20 +105,22 @@ static STACK_OF(X509) * certificates_read(struct bytes der)
     return all;
 }
 
-/* Returns X509_V_OK, or the reason. */
-static int chain_check(const struct tls_context *c, STACK_OF(X509) * shown, bool client)
+/* Works like certificates_read for a whole proof. The signature is borrowed. */
+static STACK_OF(X509) * proof_read(struct bytes proof, struct bytes *ret_signature)
 {
-    X509_STORE_CTX *store = X509_STORE_CTX_new();
-    const bool ready =
-        store != NULL && X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(c->context),
-                                             sk_X509_value(shown, 0), shown) == 1;
-    ASSERT(ready); /* only memory can lack */
-    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(store),
-                                     SSL_CTX_get_security_level(c->context));
-    const bool valid = tls_chain_verify(store, client ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
-    const int reason = X509_STORE_CTX_get_error(store);
-    X509_STORE_CTX_free(store);
-    return valid ? X509_V_OK : reason != X509_V_OK ? reason : X509_V_ERR_UNSPECIFIED;
+    struct reader in;
+    reader_init(&in, proof);
+    *ret_signature = reader_bytes(&in, reader_u32(&in));
+    if (in.failed || proof.size > TLS_PROOF_MAX) {
+        return NULL;
+    }
+    return certificates_read(reader_bytes(&in, reader_left(&in)));
+}
+
+static bool covers_claimed_host(X509 *x, const char *host)
+{
+    const bool has_usages = (X509_get_extension_flags(x) & EXFLAG_XKUSAGE) != 0;
+    return has_usages && host != NULL && host[0] != '\0' && tls_covers_any(x, host);
 }
 
 static bool has_signed(const X509 *x, const uint8_t key[TLS_KEY_SIZE], struct bytes signature)
@@ -136,31 +138,30 @@ static bool has_signed(const X509 *x, const uint8_t key[TLS_KEY_SIZE], struct by
 int tls_proof_check(const struct tls_context *c, const uint8_t key[TLS_KEY_SIZE],
                     struct bytes proof, const struct tls_demands *demands, struct buf *why)
 {
+    const char *ca = demands->ca_setting != NULL ? demands->ca_setting : "tls.peer_ca";
     if (proof.size == 0) {
-        return tls_fail(why, "it presents no certificate, and this node requires one from a CA in "
-                             "tls.peer_ca");
+        return tls_fail(why,
+                        "it presents no certificate, and this node requires one from a CA in %s",
+                        ca);
     }
-    struct reader in;
-    reader_init(&in, proof);
-    const struct bytes signature = reader_bytes(&in, reader_u32(&in));
-    STACK_OF(X509) *shown = in.failed || proof.size > TLS_PROOF_MAX
-                                ? NULL
-                                : certificates_read(reader_bytes(&in, reader_left(&in)));
+    struct bytes signature;
+    STACK_OF(X509) *shown = proof_read(proof, &signature);
     if (shown == NULL) {
         return tls_fail(why, "its certificate is malformed");
     }
     X509 *x = sk_X509_value(shown, 0);
     char who[80] = "";
     (void) X509_NAME_oneline(X509_get_subject_name(x), who, sizeof who); /* cuts and escapes */
-    const int reason = chain_check(c, shown, demands->client);
+    const int reason = tls_chain_check(c, shown, demands->client, TLS_CHECK_DATES);
     int err = OK;
     if (reason != X509_V_OK) {
-        err =
-            tls_fail(why, "its certificate (%s) is not valid for a %s under tls.peer_ca: %s", who,
-                     demands->client ? "client" : "server", X509_verify_cert_error_string(reason));
+        err = tls_fail(why, "its certificate (%s) is not valid for a %s under %s: %s", who,
+                       demands->client ? "client" : "server", ca,
+                       X509_verify_cert_error_string(reason));
     } else if (!has_signed(x, key, signature)) {
         err = tls_fail(why, "it does not hold the key of its certificate (%s)", who);
-    } else if (!tls_covers_any(x, demands->host)) {
+    } else if (!tls_covers_any(x, demands->host) &&
+               !covers_claimed_host(x, demands->claimed_host)) {
         err = tls_fail(why, "its certificate (%s) is not valid for %s", who, demands->host);
     } else if (!tls_has_any_name(x, demands->names)) {
         err = tls_fail(why, "the name in its certificate (%s) is not in tls.peer_names", who);
@@ -170,4 +171,29 @@ int tls_proof_check(const struct tls_context *c, const uint8_t key[TLS_KEY_SIZE]
     sk_X509_pop_free(shown, X509_free);
     ERR_clear_error(); /* otherwise the next stream would take them for its own */
     return err;
+}
+
+bool tls_proof_would_pass(const struct tls_context *c, struct bytes proof, const char *hosts)
+{
+    struct bytes signature;
+    STACK_OF(X509) *shown = proof_read(proof, &signature);
+    bool passes = false;
+    if (shown != NULL) {
+        const int reason = tls_chain_check(c, shown, false, TLS_IGNORE_DATES);
+        passes = (reason == X509_V_OK || reason == X509_V_ERR_CERT_REVOKED) &&
+                 tls_covers_any(sk_X509_value(shown, 0), hosts);
+    }
+    sk_X509_pop_free(shown, X509_free);
+    ERR_clear_error();
+    return passes;
+}
+
+bool tls_proof_withdrawn(const struct tls_context *c, struct bytes proof, bool client)
+{
+    struct bytes signature;
+    STACK_OF(X509) *shown = proof_read(proof, &signature);
+    ASSERT(shown != NULL);
+    const int reason = tls_chain_check(c, shown, client, TLS_IGNORE_DATES);
+    sk_X509_pop_free(shown, X509_free);
+    return reason != X509_V_OK;
 }

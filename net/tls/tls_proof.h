@@ -18,10 +18,14 @@ enum { TLS_PROOF_MAX = 8 * 1024 };
 /* What a certificate must say, besides coming from an authority. In each text, NULL and "" demand
  * nothing. */
 struct tls_demands {
-    const char *host;  /* it is for this name or numeric address */
+    const char *host;  /* it is for this name or numeric address, or for one in such a list */
     const char *names; /* its common name is in this list with commas */
     const char *hosts; /* it is for one of the hosts in this list */
     bool client;       /* it is valid for a client, rather than for a server */
+    /* The other end has chosen this host itself. It can replace `host`, but only in a certificate
+     * with key usages, because one without them may be a user's. */
+    const char *claimed_host;
+    const char *ca_setting; /* names the authorities in messages; NULL means tls.peer_ca */
 };
 
 /* Replaces the contents of `out` with the proof of the context's certificate for `key`. Errors,
@@ -38,5 +42,12 @@ MUST_USE int tls_proof_make_client(const struct tls_context *c, const uint8_t ke
 MUST_USE int tls_proof_check(const struct tls_context *c, const uint8_t key[TLS_KEY_SIZE],
                              struct bytes proof, const struct tls_demands *demands,
                              struct buf *why);
+
+/* Whether the context's authorities have issued the proof's certificate to a server at one of these
+ * hosts. It may have expired, or be revoked. */
+bool tls_proof_would_pass(const struct tls_context *c, struct bytes proof, const char *hosts);
+
+/* Works like tls_channel_withdrawn for a proof that has passed an earlier check. */
+bool tls_proof_withdrawn(const struct tls_context *c, struct bytes proof, bool client);
 
 #endif

@@ -14,6 +14,7 @@
 #include "kv/config/config.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/disk/store_kind.h"
+#include "kv/server/access/peer_trust.h"
 #include "kv/server/server.h"
 #include "kv/server/server_tls.h"
 #include "kv/why/why_certificates.h"
@@ -59,12 +60,45 @@ static int review_files(struct review *r, const struct config_member *m,
     return err;
 }
 
+/* Warns if the member would demand no certificate of newcomers, because its own would not pass. */
+static int review_newcomers(struct review *r, const struct config_member *m,
+                            const struct server_options *o)
+{
+    struct tls_files files = o->tls;
+    if (o->peer_tls.cert != NULL) {
+        files.cert = o->peer_tls.cert;
+        files.key = o->peer_tls.key;
+    }
+    struct tls_context *context = NULL;
+    const int err = tls_context_open(&files, TLS_SERVER, &context, &r->cli->error);
+    if (err != OK) {
+        return err;
+    }
+    const uint8_t any_key[TLS_KEY_SIZE] = {0};
+    const char *hosts = cli_format(r->cli, "%s,%s", m->peer.host, m->client.host);
+    struct buf proof;
+    buf_init(&proof, TLS_PROOF_MAX);
+    if (tls_proof_make(context, any_key, &proof, NULL) != OK ||
+        !tls_proof_would_pass(context, buf_bytes(&proof), hosts)) {
+        findings_add(&r->findings, FINDING_WARNING, m->name,
+                     "new members need no certificate, because the node's own is not one that "
+                     "tls.ca has issued for its address; set tls.peer_cert, tls.peer_key and "
+                     "tls.peer_ca");
+    }
+    buf_release(&proof);
+    tls_context_free(context);
+    return OK;
+}
+
 int review_tls(struct review *r, const struct config_member *m, const struct server_options *o)
 {
     struct cli *cli = r->cli;
     buf_clear(&cli->error);
     int err = review_files(r, m, o, false);
     err = err != OK ? err : review_files(r, m, o, true);
+    if (err == OK && peer_trust_uses_client_ca(o)) {
+        err = review_newcomers(r, m, o);
+    }
     const char *hint = "; --node NAME checks only one node, and --tls-dir DIR reads other files";
     return err == OK ? CLI_OK
                      : cli_fail(cli, CLI_LOCAL, "TLS of %s: %.*s%s", m->name, (int) cli->error.size,

@@ -56,8 +56,16 @@ def test_other_accounts_find_no_key_in_a_local_cluster():
 def test_the_log_file_of_etcds_flags_is_private():
     with Cluster(nodes=1) as c:
         client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
-        c[1].spawn([SYNOD, "etcd", "--log-outputs=etcd.log", f"--listen-peer-urls={peer}",
-                    f"--listen-client-urls={client}", f"--advertise-client-urls={client}"])
+        c[1].spawn(
+            [
+                SYNOD,
+                "etcd",
+                "--log-outputs=etcd.log",
+                f"--listen-peer-urls={peer}",
+                f"--listen-client-urls={client}",
+                f"--advertise-client-urls={client}",
+            ]
+        )
         log = Path(c.dir, "etcd.log")
         wait_for(log.exists, "the log")
         assert stat.S_IMODE(log.stat().st_mode) == 0o600
@@ -67,7 +75,8 @@ def test_the_list_of_processes_shows_no_join_token_and_no_new_password():
     with Cluster(nodes=1) as c:
         c.start()
         peer, client = (f"127.0.0.1:{port}" for port in free_ports(2))
-        added = synod("member", "add", "--name=n2", f"--peer={peer}", f"--client={client}", "--endpoints", c[1].endpoint)
+        member = "--name=n2", f"--peer={peer}", f"--client={client}"
+        added = synod("member", "add", *member, "--endpoints", c[1].endpoint)
         join = added.stdout.decode().splitlines()[-1].split()[1:]
         c[1].pause()  # so that both commands have to wait
         for words, secret in (join, join[2]), (["user", "add", "ada:lovelace", "--timeout=1h"], "lovelace"):

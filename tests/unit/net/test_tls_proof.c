@@ -67,7 +67,7 @@ TEST(test_tls_proof_copied_by_another_node_is_refused)
 TEST(test_tls_proof_each_demand_is_enforced)
 {
     const struct bytes shown = buf_bytes(&proof);
-    const struct tls_demands met = {"10.0.0.1", "n0, n1", "db0,db1", false};
+    const struct tls_demands met = {.host = "10.0.0.1", .names = "n0, n1", .hosts = "db0,db1"};
     assert_ok(tls_proof_check(context, KEY, shown, &met, &why));
     assert_true(
         refused_with(KEY, shown, (struct tls_demands) {.host = "db2"}, "is not valid for db2"));
