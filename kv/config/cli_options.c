@@ -315,15 +315,14 @@ struct bytes cli_autocorrected_name(struct bytes word)
     return bytes_of(name.data, name.size < word.size && word.data[0] != '-' ? size : 0);
 }
 
-/* Returns how many arguments follow "--". */
-static uint32_t count_literal(int argc, char *const *argv)
+static void find_dashes(int argc, char *const *argv, struct cli_args *args)
 {
-    for (int i = 1; i < argc; i++) {
+    for (int i = 1; i < argc && !args->has_dashes; i++) {
         if (strcmp(argv[i], "--") == 0) {
-            return (uint32_t) (argc - i - 1);
+            args->has_dashes = true;
+            args->literal_count = (uint32_t) (argc - i - 1);
         }
     }
-    return 0;
 }
 
 /* This takes a flag's letter and any beginning of its name. */
@@ -346,7 +345,6 @@ static void find_places(const struct cli_flag *flags, uint32_t count, const stru
 {
     enum { WORD = 1 }; /* With a leading '-' in its letters, getopt returns this for each word. */
     char letters[1 + sizeof t->letters] = "-";
-    const struct cli_flag *last_switch = NULL;
     uint32_t words = 0;
     memcpy(letters + 1, t->letters, sizeof t->letters);
     optind = 0;
@@ -357,10 +355,9 @@ static void find_places(const struct cli_flag *flags, uint32_t count, const stru
             args->values[flag - flags].by_letter = value < LONG_BASE;
         } else if (value != WORD) {
             return; /* The parse reports the mistake. */
-        } else if (++words <= ARRAY_SIZE(args->switch_before)) {
-            args->switch_before[words - 1] = last_switch;
+        } else {
+            words++;
         }
-        last_switch = optarg == NULL ? flag : NULL;
     }
 }
 
@@ -368,7 +365,8 @@ int cli_parse(const char *who, const struct cli_flag *flags, uint32_t flags_coun
               char **argv, struct cli_args *ret_args, struct buf *error)
 {
     struct getopt_tables tables;
-    struct cli_args args = {.literal_count = count_literal(argc, argv)};
+    struct cli_args args = {0};
+    find_dashes(argc, argv, &args);
     ASSERT(flags_count <= CLI_FLAGS_MAX);
     make_tables(flags, flags_count, &tables);
     opterr = 0;

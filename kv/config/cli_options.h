@@ -66,9 +66,9 @@ struct cli_args {
     struct cli_value values[CLI_FLAGS_MAX]; /* by row of the table */
     char **words;                           /* what is no flag, in order; borrowed from argv */
     uint32_t words_count;
+    bool has_dashes;                      /* The line has a "--", perhaps at its end. */
     uint32_t literal_count;               /* how many of the words follow "--" */
     const struct cli_flag *autocorrected; /* a word before "--" resembles this flag; or NULL */
-    const struct cli_flag *switch_before[2]; /* stands right before words[i] without "=" */
     size_t paths_size;
     char paths[CLI_PATHS_SIZE]; /* the paths in which ~ was replaced */
 };

@@ -275,14 +275,17 @@ const struct cli_command cli_role_list = {
 static const struct cli_flag range_flags[] = {
     {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
     {"from-key", 0, FLAG_SWITCH, NULL, "all keys greater than or equal to KEY", NULL},
+    CLI_FLAG_RANGE,
+    CLI_FLAG_ALL,
 };
 
 /* The range in the words from this one on. */
 static int range_from(struct cli *cli, const struct cli_args *args, uint32_t word,
                       ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_end)
 {
-    const struct cli_args rest = {.words = args->words + word,
-                                  .words_count = args->words_count - word};
+    struct cli_args rest = *args;
+    rest.words += word;
+    rest.words_count -= word;
     return cli_make_range(cli, &rest, args->values[0].set, args->values[1].set, ret_key, ret_end);
 }
 
@@ -300,7 +303,10 @@ static int run_grant_permission(struct cli *cli, const struct cli_args *args)
     }
     request.name = args->words[0];
     request.perm = &permission;
-    int code = range_from(cli, args, 2, &permission.key, &permission.range_end);
+    int code = cli_confirm_range(cli, args, 2);
+    if (code == CLI_OK) {
+        code = range_from(cli, args, 2, &permission.key, &permission.range_end);
+    }
     return code != CLI_OK
                ? code
                : change(cli, AUTH "RoleGrantPermission", &request.base, "Role $1 updated\n", args);
@@ -310,14 +316,14 @@ const struct cli_command cli_role_grant_permission = {
     OF_USERS,
     CLI_FLAGS(range_flags),
     .name = "role grant-permission",
-    .refuses_odd_dash = true,
     CLI_WORDS("ROLE read|write|readwrite KEY [RANGE_END]", 3, 4, WORD_TEXT),
     .summary = "let a role read or write a key or a range",
     .description =
         "Replaces the role's permission for exactly this range. A lock or an election NAME\n"
-        "needs readwrite for the prefix NAME/.\n",
+        "needs readwrite for the prefix NAME/. RANGE_END needs --range, and an empty prefix or\n"
+        "start needs --all.\n",
     .examples = "  synod role grant-permission app readwrite app/ --prefix\n"
-                "  synod role grant-permission auditor read '' --prefix     # all keys\n",
+                "  synod role grant-permission auditor read '' --prefix --all     # all keys\n",
     .run = run_grant_permission,
 };
 

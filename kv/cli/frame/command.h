@@ -40,10 +40,8 @@ struct cli_command {
     bool client;              /* It takes the common flags, and talks to servers. */
     uint8_t local;            /* It opens a local cluster as these bits of cluster.h say. */
     bool no_failover;         /* Its endpoints are the nodes to work on, so none is added. */
-    bool refuses_odd_dash;    /* A flag with a typographic dash would do harm as RANGE_END. */
-    bool runs_command;        /* The words after the first words_min are a command line. */
+    bool runs_command;        /* A command line follows its words_min words and its VALUE. */
     bool takes_value;         /* Its second word is a VALUE, which may be any text. */
-    const char *range_advice; /* If a stray range does harm, this says how to insist on one. */
     const char *if_missing;   /* advice for a missing argument, which ends with "; " */
     const char *after_dashes; /* a note on a second argument that follows "--" */
     int (*run)(struct cli *cli, const struct cli_args *args);

@@ -5,14 +5,17 @@
 
 #include "base/mem.h"
 #include "kv/cli/archive/cli_archive.h"
+#include "kv/cli/cli_range.h"
 #include "kv/cli/revert/revert_apply.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-enum { PREFIX, REVISION, TIME, FROM, ARCHIVE_ID, DETACH, YES };
+enum { PREFIX, RANGE, ALL, REVISION, TIME, FROM, ARCHIVE_ID, DETACH, YES };
 
 static const struct cli_flag flags[] = {
     [PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
+    [RANGE] = CLI_FLAG_RANGE,
+    [ALL] = CLI_FLAG_ALL,
     [REVISION] = {"revision", 0, FLAG_NUMBER, "N", "go back to this revision", NULL},
     [TIME] = {"time", 0, FLAG_TEXT, "WHEN", "go back to this time; needs --from ARCHIVE", NULL},
     [FROM] = {"from", 0, FLAG_TEXT, "PATH", "read the old keys from this backup or archive", NULL},
@@ -86,6 +89,9 @@ static int run_revert(struct cli *cli, const struct cli_args *args)
     }
     int code = cli_archive_target(cli, &v[REVISION], &v[TIME], &v[ARCHIVE_ID], &target);
     if (code == CLI_OK) {
+        code = cli_confirm_range(cli, args, 0);
+    }
+    if (code == CLI_OK) {
         code = cli_make_range(cli, args, v[PREFIX].set, false, &range.key, &range.range_end);
     }
     /* Opening an archive takes long, and a key that changes meanwhile must be left alone too. */
@@ -123,8 +129,6 @@ static int run_revert(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_revert = {
     .group = "Keys and values",
     .name = "revert",
-    .refuses_odd_dash = true,
-    .range_advice = "put the flags after KEY and RANGE_END",
     CLI_WORDS("KEY [RANGE_END]", 1, 2, WORD_TEXT),
     .summary = "roll keys back to an earlier revision",
     .description =

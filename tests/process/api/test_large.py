@@ -61,7 +61,7 @@ def test_get_keeps_its_revision_at_another_node_or_says_that_it_is_gone():
         fill(c, 300, "v" * 8000)
 
         def change_and_kill():
-            assert c.cli("del", "k00200", "k00250").returncode == OK
+            assert c.cli("del", "--range", "k00200", "k00250").returncode == OK
             c.kill(1)
 
         code, keys, err = get_with_a_pause(c, change_and_kill)

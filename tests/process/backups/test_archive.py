@@ -137,7 +137,7 @@ def test_a_mistaken_delete_is_undone_in_a_new_cluster():
         a.catch_up()
         last = put(c[1], "after")
         before = observe(c[1])[1]
-        assert c.cli("del", "", "--prefix").returncode == OK
+        assert c.cli("del", "", "--prefix", "--all").returncode == OK
         a.catch_up()
         assert a.ranges() == [(last - 1, last + 1, "newest")]
         said(synod("archive", "run", a.data_dir, "--endpoints", c[1].endpoint), LOCAL, "another archiver")
@@ -409,7 +409,7 @@ def test_a_time_at_which_the_archiver_was_down_is_not_guessed():
         put(c[1], "order")
         when = "--time", f"@{time.time():.6f}"
         put(c[1], "mistake")
-        revert = "revert", "", "--prefix", "--yes", "--from", a.data_dir, *when
+        revert = "revert", "", "--prefix", "--all", "--yes", "--from", a.data_dir, *when
         result = c.cli(*revert)
         assert result.returncode == LOCAL and b"nothing from revision 1" in result.stderr, result
         a.start()

@@ -266,7 +266,7 @@ def test_a_file_of_many_pieces_has_the_size_that_the_node_has_kept_count_of():
             if step == "restarted":
                 c.restart()
             for size in 0, 200, 20000, 700000:
-                do(c, f"put key{size}", stdin="x" * size + "y")
+                do(c, f"put key{size} -", stdin="x" * size + "y")
             if step == "compacted":
                 do(c, "del key200")
                 do(c, "compact now --physical")

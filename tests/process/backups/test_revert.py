@@ -43,7 +43,7 @@ def grant(c):
 
 def revert_all(c, revision, before_call, meanwhile):
     """Calls meanwhile() before the first call of the revert that contains these bytes."""
-    words = "revert", "", "--prefix", "--revision", revision, "--yes", "--endpoints"
+    words = "revert", "", "--prefix", "--all", "--revision", revision, "--yes", "--endpoints"
     with intercept(lambda at: synod(*words, at)) as (client, future):
         relay(client, c[1], before_call, before=meanwhile)
         return future.result(PATIENCE)
@@ -63,10 +63,12 @@ def test_random_histories_revert_to_any_revision(c):
             key: kv for key, kv in then.items() if key.startswith(prefix)
         }
         differing = sorted({key for key, _ in wanted.items() ^ before[1].items()})
-        shown = json.loads(do(c, "revert", prefix, "--prefix", "--revision", revision, "-w", "json"))
+        shown = json.loads(do(c, "revert", prefix, "--prefix", "--all", "--revision", revision, "-w", "json"))
         assert [base64.b64decode(step["key"]).decode() for step in shown["keys"]] == differing != []
         assert state(c) == before
-        written = json.loads(do(c, "revert", prefix, "--prefix", "--revision", revision, "-w", "json", "--yes"))
+        written = json.loads(
+            do(c, "revert", prefix, "--prefix", "--all", "--revision", revision, "-w", "json", "--yes")
+        )
         assert written == shown | {"written": True}
         assert state(c)[1] == wanted
 
@@ -81,10 +83,13 @@ def test_watchers_see_a_small_revert_as_one_new_revision(c):
     now = state(c)[0]
     lines = 'create "a"\nupdate "b\\u001b"\ndelete "c"\n'
     assert (
-        do(c, "revert", "", "--prefix", "--revision", then)
+        do(c, "revert", "", "--prefix", "--all", "--revision", then)
         == f"{lines}would revert 3 keys to revision {then}; add --yes to do it\n"
     )
-    assert do(c, "revert", "a", "z", "--revision", then, "--yes") == f"{lines}reverted 3 keys to revision {then}\n"
+    assert (
+        do(c, "revert", "--range", "a", "z", "--revision", then, "--yes")
+        == f"{lines}reverted 3 keys to revision {then}\n"
+    )
     with subprocess.Popen(
         [SYNOD, "watch", "", "--prefix", "--rev", str(now + 1), "-w", "json", "--endpoints", c[1].endpoint],
         stdout=subprocess.PIPE,
@@ -101,11 +106,15 @@ def test_keys_whose_lease_has_ended_come_back_only_with_detach(c):
     then, keys = state(c)
     do(c, "del", "alive")
     do(c, "lease", "revoke", ended)
-    assert 'skip   "ended": its lease has ended' in do(c, "revert", "", "--prefix", "--revision", then, "--yes")
+    assert 'skip   "ended": its lease has ended' in do(
+        c, "revert", "", "--prefix", "--all", "--revision", then, "--yes"
+    )
     assert state(c)[1] == {"alive": keys["alive"]}
-    assert '"ended" without its lease' in do(c, "revert", "", "--prefix", "--revision", then, "--yes", "--detach")
+    assert '"ended" without its lease' in do(
+        c, "revert", "", "--prefix", "--all", "--revision", then, "--yes", "--detach"
+    )
     assert state(c)[1] == {"alive": keys["alive"], "ended": ("1", None)}
-    assert "reverted 0 keys" in do(c, "revert", "", "--prefix", "--revision", then, "--yes", "--detach")
+    assert "reverted 0 keys" in do(c, "revert", "", "--prefix", "--all", "--revision", then, "--yes", "--detach")
 
 
 def test_detach_leaves_a_key_its_live_lease(c):
@@ -116,7 +125,7 @@ def test_detach_leaves_a_key_its_live_lease(c):
     do(c, "lease", "revoke", ended)
     do(c, "put", "changed", "new", "--lease", live)
     do(c, "put", "same", "old", "--lease", live)
-    assert "with its current lease" in do(c, "revert", "", "--prefix", "--revision", then, "--yes", "--detach")
+    assert "with its current lease" in do(c, "revert", "", "--prefix", "--all", "--revision", then, "--yes", "--detach")
     assert state(c)[1] == dict.fromkeys(["changed", "same"], ("old", int(live, 16)))
 
 
@@ -135,7 +144,7 @@ def test_keys_that_change_while_it_runs_are_left_alone(c, before_call):
     for key in "missing", "quiet", "updated", "vanishing":
         c.put(key, "old")
     then = state(c)[0]
-    do(c, "del", "held", "n")
+    do(c, "del", "--range", "held", "n")
     for key in "quiet", "unwanted", "updated", "vanishing":
         c.put(key, "bad")
 
@@ -188,8 +197,10 @@ def test_a_value_that_fits_no_transaction_is_reported_and_the_rest_goes_on(c):
     for key, size in ("a", 40000), ("b", 40000), (large, 63000), ("z", 1):
         c.put(key, "v" * size)
     then, keys = state(c)
-    do(c, "del", "", "--prefix")
-    assert "too large for a transaction" in do(c, "revert", "", "--prefix", "--revision", then, "--yes", code=REFUSED)
+    do(c, "del", "", "--prefix", "--all")
+    assert "too large for a transaction" in do(
+        c, "revert", "", "--prefix", "--all", "--revision", then, "--yes", code=REFUSED
+    )
     assert state(c)[1] == {key: kv for key, kv in keys.items() if key != large}
 
 

@@ -60,9 +60,13 @@ def test_value_raw_and_fail(c):
         assert c.cli("put", "v", "--value", value, stdin="unread").returncode == OK
         result = c.cli("get", "v", "--raw", "--fail", "--command-timeout=1m", "--dial-timeout=1m")
         assert (result.returncode, result.stdout.decode()) == (OK, value)
-    for more in "--raw", "--prefix", "--count-only", "-wjson", "-wtable":
-        assert c.cli("get", "missing", more).returncode == OK
-        assert c.cli("get", "missing", more, "--fail").returncode == REFUSED
+    value_only = "--print-value-only"
+    for more in "--prefix", "--count-only", "-wjson", "-wtable", f"{value_only} --prefix", f"{value_only} -wjson":
+        assert c.cli("get", "missing", *more.split()).returncode == OK
+        assert c.cli("get", "missing", *more.split(), "--fail").returncode == REFUSED
+    for more in "--raw", value_only, "--raw --prefix --limit=1":
+        result = c.cli("get", "missing", *more.split())
+        assert (result.returncode, result.stdout) == (REFUSED, b"") and b"'missing'" in result.stderr
 
 
 def test_ttl_and_table(c):
@@ -95,7 +99,7 @@ def test_wait_limits_only_the_wait_and_leaves_nothing_behind(c):
         assert holding.stdout.readline() == b"held\n"
         leases = synod("lease", "list", *here).stdout
         for words in "lock job --wait=0", "lock job --wait=500ms echo ran", "elect job me --wait=0":
-            result = synod(*words.split(), "--ttl=1h", *here)
+            result = synod(*here, *words.replace("job", "job --ttl=1h").split())
             assert (result.returncode, result.stdout) == (REFUSED, b"") and b"gave up" in result.stderr
             assert c.cli("get", "job/", "--prefix", "--count-only").stdout == b"1\n"
             assert synod("lease", "list", *here).stdout == leases
@@ -177,11 +181,6 @@ def test_a_flag_needs_its_whole_name(c):
 
 
 def test_habits_of_etcdctl_draw_a_note(c):
-    c.put("h2", "1")
-    result = c.cli("del", "h1", "h3")
-    assert result.stdout == b"1\n"
-    assert b"all keys from 'h1' up to but excluding 'h3'" in result.stderr
-    assert c.cli("del", "h1").stderr == b""
     watch = "watch", "--endpoints", c[1].endpoint, "--prefix"
     assert b"--exec" in synod(*watch, "a", "--", "date").stderr
     assert b"--exec" not in synod(*watch, "--", "-a", "-b").stderr
@@ -202,7 +201,7 @@ def test_only_a_terminal_gets_escapes(c):
 
 
 def test_a_terminal_gets_prompts_and_lines_that_fit(c):
-    assert "Ctrl-D" in at_terminal(c, "put", "typed", typed=b"1\n\x04")
+    assert "Ctrl-D" in at_terminal(c, "put", "typed", "-", typed=b"1\n\x04")
     assert c.get("typed") == "1\n"
     assert "the compares" in at_terminal(c, "txn", typed=b"# it's a comment\n\n # another\nput typed #2\n\x04")
     assert c.get("typed") == "#2"

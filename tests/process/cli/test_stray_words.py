@@ -1,15 +1,11 @@
-"""A user's word does not pass for a flag, or for either end of a range (docs/guide/command-line.md)."""
+"""A missing or extra word never widens a command (docs/guide/command-line.md)."""
 
-import os
-import signal
-import subprocess
-import time
+import shlex
 
 import pytest
 
 from commands import said
-from slow_machine import rerun_if_slow, within
-from synod_cluster import CALL_TIMEOUT, OK, PATIENCE, SYNOD, USAGE, Cluster, synod
+from synod_cluster import OK, USAGE, Cluster, synod
 
 
 @pytest.fixture(scope="module")
@@ -20,7 +16,7 @@ def c():
 
 
 def run(c, line, **more):
-    return synod("--endpoints", c[1].endpoint, *line.split(), **more)
+    return synod("--endpoints", c[1].endpoint, *shlex.split(line), **more)
 
 
 @pytest.mark.parametrize(
@@ -44,115 +40,79 @@ def test_other_requests_get_help(c, line):
 
 
 @pytest.mark.parametrize(
-    ("line", "printed", "named"),
-    [
-        ("echo x", "x", None),
-        ("--wait 1m echo x", "x", None),
-        ("-- echo -h --wait -- x", "-h --wait -- x", None),
-        ("echo --wait 1m x", "x", "--wait"),
-        ("echo x -wsimple", "x", "-w"),
-        ("echo x -- y", "x y", "the first --"),
-    ],
+    ("line", "printed"),
+    [("echo x", "x"), ("--wait 1m echo x", "x"), ("-- echo -h --wait -- x", "-h --wait -- x")],
 )
-def test_a_lock_names_what_it_takes_from_its_command(c, line, printed, named):
+def test_the_command_of_a_lock_gets_all_its_words(c, line, printed):
     result = run(c, f"lock a --ttl 600 {line}")
     assert (result.returncode, result.stdout.decode()) == (OK, printed + "\n")
-    assert f"note: {named} is".encode() in result.stderr if named else b"note" not in result.stderr
-
-
-@pytest.mark.parametrize("word", ["true", "False", "YES", "no", "oN", "off"])
-def test_the_value_of_a_switch_ends_no_range(c, word):
-    c.put("B", "kept")
-    for flag in "--prev-kv", "--in-parts":
-        said(run(c, f"del A {flag} {word}"), USAGE, f"{flag}={word}", "--range")
-    said(run(c, f"revert A --yes {word} --revision 1"), USAGE, f"--yes={word}", "after KEY")
-    said(run(c, "txn", stdin=f"\ndel A --prev-kv {word}\n"), USAGE, "leave it out", "--range")
-    assert run(c, f"del A --prev-kv={word}").returncode == OK
-    assert c.get("B") == "kept"
 
 
 @pytest.mark.parametrize(
-    ("words", "advice"),
-    [
-        ("--prev-kv true user/7", "--prev-kv=true"),
-        ("--prev-kv off user/7", "--prev-kv=off"),
-        ("--prev-kv 1 user/7", "--prev-kv=1"),
-        ("user/1 --range yes", "--range=yes"),
-        ("--range user/1 --range yes", "--range=yes"),
-    ],
+    ("words", "taken"),
+    [("--wait 1m x", "--wait"), ("x -wsimple", "-w"), ("-- -r x", "--"), ("x --", "--"), ("--help=no", "--help")],
 )
-def test_the_value_of_a_switch_starts_no_range_and_range_does_not_confirm_its_own(c, words, advice):
-    c.put("user/1", "kept")
-    said(run(c, f"del {words}"), USAGE, advice, "put --range before KEY")
-    said(run(c, "txn", stdin=f"\ndel {words}\n"), USAGE, "leave it out", "put --range before KEY")
-    assert c.get("user/1") == "kept"
+def test_a_lock_takes_no_word_from_its_command(c, tmp_path, words, taken):
+    said(run(c, f"lock a touch {tmp_path}/ran {words}"), USAGE, f"because {taken} would", "put -- before")
+    assert not (tmp_path / "ran").exists()
 
 
-@pytest.mark.parametrize(("key", "word"), [("/app/a", "1"), ("/app/a", "0"), ("/app/a", "y"), ("00", "1")])
-def test_the_short_value_of_a_switch_ends_no_range(c, key, word):
-    c.put(f"{key}b", "kept")
-    said(run(c, f"del {key} --prev-kv {word}"), USAGE, "end of a range", f"--prev-kv={word}")
-    said(run(c, "txn", stdin=f"\ndel {key} --prev-kv {word}\n"), USAGE, "leave it out")
-    said(run(c, f"revert {key} --yes {word} --revision 1"), USAGE, "end of a range", f"--yes={word}")
-    assert c.get(f"{key}b") == "kept"
-    assert run(c, f"del --range {key} --prev-kv {word}").returncode == OK
-    assert c.get(f"{key}b") is None
+def changes(c, words):
+    """Yields the result of each command that changes keys, for this range and a fresh key m."""
+    for line in f"del {words}", "txn", f"revert --revision 1 --yes {words}":
+        if "--from-key" not in line or not line.startswith("revert"):
+            c.put("m", "1")
+            yield run(c, line, stdin=f"\ndel {words}\n")
 
 
-def test_the_value_of_a_switch_starts_no_revert(c):
-    c.put("user/1", "kept")
-    said(run(c, "revert --yes true user/7 --revision 1"), USAGE, "start of a range", "--yes=true", "after KEY")
-    assert c.get("user/1") == "kept"
-    assert run(c, "revert true user/7 --yes --revision 1").returncode == OK
-    assert c.get("user/1") is None
+WIDE = [
+    ("a z", "add --range"),
+    ("a --all yes", "add --range"),
+    ("--all 1 z", "add --range"),
+    ("-- a z", "add --range"),
+    ("a --range yes", "--range after RANGE_END"),
+    ("--range a --range no", "--range after RANGE_END"),
+    ("--range False z", "--range after RANGE_END"),
+    ("--prefix ''", "add --all"),
+    ("--from-key ''", "add --all"),
+    ("--range '' z", "add --all"),
+]
 
 
-@pytest.mark.parametrize(
-    "words", ["--prev-kv true", "--range true", "--range no z", "--range --prev-kv true z", "--range on yes", "true z"]
-)
-def test_such_a_word_can_be_a_key_that_is_read_and_deleted(c, words):
-    for line in f"del {words}", "txn":
-        c.put("true", "1")
-        assert b"true" in run(c, "get --keys-only true z").stdout
-        assert run(c, line, stdin=f"\ndel {words}\n").returncode == OK
-        assert c.get("true") is None
+@pytest.mark.parametrize(("words", "advice"), WIDE)
+def test_a_range_that_may_be_an_accident_is_refused(c, words, advice):
+    for result in changes(c, words):
+        said(result, USAGE, advice)
+        assert c.get("m") == "1"
 
 
-@pytest.mark.parametrize(
-    "words", ["a --prev-kv on --range", "a on --prev-kv", "a --prev-kv -- on", "a --prev-kv y", "--prev-kv 0 c"]
-)
-def test_a_range_that_is_meant_is_deleted(c, words):
-    for line in f"del {words}", "txn":
-        c.put("b", "1")
-        result = run(c, line, stdin=f"\ndel {words}\n")
-        assert result.returncode == OK and b"Ctrl-C" not in result.stderr
-        assert c.get("b") is None
+MEANT = [
+    *("--range a z", "a z --range", "a --range z", "--range 0 n", "false z --range", "--range -- false z"),
+    *("--prefix '' --all", "--from-key '' --all", "--range '' z --all", "--prefix m --all", "m ''"),
+]
 
 
-def delete_at_terminal(c, *flags, interrupt=False):
-    """Returns the exit code, and whether the command has paused."""
-    c.put("lemon", "1")
-    ours, theirs = os.openpty()
-    command = [SYNOD, "del", "key", "space", *flags, "--endpoints", c[1].endpoint, "--timeout", CALL_TIMEOUT]
-    with (
-        open(ours) as screen,
-        subprocess.Popen(["env", "--default-signal", *command], stdout=theirs, stderr=theirs) as p,
-    ):
-        os.close(theirs)
-        paused = "a range" in screen.readline() and "Ctrl-C" in screen.readline()
-        if interrupt:
-            p.send_signal(signal.SIGINT)
-        return p.wait(PATIENCE), paused
+@pytest.mark.parametrize("words", MEANT)
+def test_a_range_that_is_meant_is_changed(c, words):
+    for result in changes(c, words):
+        assert (result.returncode, result.stderr) == (OK, b"")
+        assert c.get("m") is None
 
 
-def test_a_terminal_gets_time_for_ctrl_c(c):
-    def interrupt(_scale):
-        with within(2):
-            assert delete_at_terminal(c, interrupt=True) == (-signal.SIGINT, True)
-            assert c.get("lemon") == "1"
+def test_a_permission_for_a_range_has_to_be_meant(c):
+    said(run(c, "role add r"), OK)
+    without_rights = run(c, "role get r").stdout
+    for words, advice in WIDE:
+        said(run(c, f"role grant-permission r read {words}"), USAGE, advice)
+    for words in MEANT:
+        assert run(c, "role get r").stdout == without_rights
+        said(run(c, f"role grant-permission r read {words}"), OK)
+        assert run(c, "role get r").stdout != without_rights
+        said(run(c, f"role revoke-permission r {words}"), OK)
 
-    rerun_if_slow("an interrupted delete", interrupt)
-    began = time.monotonic()
-    assert delete_at_terminal(c) == (OK, True)
-    assert time.monotonic() - began >= 2 and c.get("lemon") is None
-    assert delete_at_terminal(c, "--range") == (OK, False)
+
+@pytest.mark.parametrize("words", ["a z", "--prefix ''", "--from-key ''"])
+def test_a_read_needs_no_confirmation(c, words):
+    c.put("m", "1")
+    for line in f"get {words}", "txn":
+        assert b"m\n1\n" in run(c, line, stdin=f"\nget {words}\n").stdout

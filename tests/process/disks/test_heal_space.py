@@ -25,7 +25,7 @@ SETTINGS = {
 
 def fill(c, prefix, mib):
     for i in range(mib):
-        assert c.cli("put", f"{prefix}{i}", node=1, stdin=os.urandom(MIB)).returncode == OK
+        assert c.cli("put", f"{prefix}{i}", "-", node=1, stdin=os.urandom(MIB)).returncode == OK
 
 
 @contextlib.contextmanager
@@ -136,6 +136,6 @@ def test_log_that_has_moved_to_a_small_disk_raises_the_alarm():
                 finally:
                     bench.kill()
             node.says("/log is filling up")
-            assert c.cli("del", "", "--prefix").returncode == OK
+            assert c.cli("del", "", "--prefix", "--all").returncode == OK
             os.unlink(stranger)
             wait_for(lambda: c.cli("put", "a", "1").returncode == OK, "the alarm to go")

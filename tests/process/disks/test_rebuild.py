@@ -128,7 +128,7 @@ def test_the_last_holders_of_a_state_serve_on_until_another_is_verified():
     with Cluster(sections=sections) as c:
         c.start()
         for i in range(8):
-            assert c.cli("put", f"large/{i}", stdin=(b"cold" if i == 0 else b"warm") * 100000).returncode == OK
+            assert c.cli("put", f"large/{i}", "-", stdin=(b"cold" if i == 0 else b"warm") * 100000).returncode == OK
         c.stop()
         fill(c)
         c.put("large/0", "new")

@@ -60,7 +60,7 @@ def flood(c, value_size):
 
 
 def make_room(c):
-    run(c, "del", "", "--prefix")
+    run(c, "del", "", "--prefix", "--all")
     run(c, "compact", "now")
     wait_for(lambda: not alarms(c) and takes_puts(c), "the alarms to go by themselves", timeout=120)
 

@@ -42,7 +42,7 @@ class Application:
         return self.call("synod", *words, "--timeout", f"{PATIENCE}s").stdout
 
     def get(self, key):
-        return self.synod("get", key, "--print-value-only").removesuffix("\n")
+        return self.synod("get", key).removeprefix(f"{key}\n").removesuffix("\n")
 
     def submit(self, task, text):
         return self.call("bash", "submit.sh", task, text, check=False).returncode

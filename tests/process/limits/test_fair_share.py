@@ -53,7 +53,7 @@ def enable_auth(c, *users):
     for user in "root", *users:
         run(c, "user", "add", f"{user}:pw")
     run(c, "role", "add", "all")
-    run(c, "role", "grant-permission", "all", "readwrite", "", "--prefix")
+    run(c, "role", "grant-permission", "all", "readwrite", "", "--prefix", "--all")
     for user in users:
         run(c, "user", "grant-role", user, "all")
     run(c, "auth", "enable")

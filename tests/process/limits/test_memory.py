@@ -162,7 +162,7 @@ def test_a_delete_in_parts_shrinks_them_and_stays_in_its_range():
         c.start()
         fill(c, "--total 4000 --key-size 1000 --value-size 8")
         assert b"warning: n1: the memory for keys is 8" in c.cli("why").stdout
-        assert c.cli("del", f"k{1:0999}", f"k{3999:0999}", "--in-parts").stdout == b"3998\n"
+        assert c.cli("del", f"k{1:0999}", f"k{3999:0999}", "--range", "--in-parts").stdout == b"3998\n"
         assert c.cli("del", f"k{0:0999}", "--in-parts").stdout == b"1\n"
         assert c.cli("del", "none", "--prefix", "--in-parts").stdout == b"0\n"
         assert c.cli("get", "k", "--prefix", "--keys-only").stdout.decode() == f"k{3999:0999}\n"

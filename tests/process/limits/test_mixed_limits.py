@@ -22,7 +22,7 @@ def test_members_receive_and_pass_on_a_value_above_their_own_limits(engine):
         c.start(2, 3)
         c.wait_ready(1)
         c.stop(3)
-        wait_for(lambda: c.cli("put", "large", stdin=value.encode(), node=1).returncode == OK, "the large put")
+        wait_for(lambda: c.cli("put", "large", "-", stdin=value.encode(), node=1).returncode == OK, "the large put")
         c.kill(1)
         c.start(3)  # Only node 2 can give it the value.
         c.put("small", "v", node=3)

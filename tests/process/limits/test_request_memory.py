@@ -14,6 +14,6 @@ def test_a_lifted_request_limit_keeps_a_node_within_its_memory():
         c.wait_ready()
         burst = "put --value-size 1000000 --key-space 10 --total 300 --clients 300 --timeout 5m"
         subprocess.run([f"{SYNOD}-bench", *burst.split(), "--endpoints", c[1].endpoint], check=True)
-        assert c.cli("put", "k", "--timeout=1m", stdin=bytes(9 * MIB)).returncode == OK
-        assert b"larger than max" in c.cli("put", "k", "--timeout=1m", stdin=bytes(130 * MIB)).stderr
+        assert c.cli("put", "k", "-", "--timeout=1m", stdin=bytes(9 * MIB)).returncode == OK
+        assert b"larger than max" in c.cli("put", "k", "-", "--timeout=1m", stdin=bytes(130 * MIB)).stderr
         assert c.oom_kills() == 0

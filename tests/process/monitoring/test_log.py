@@ -263,7 +263,7 @@ def test_printable_text_stays_text_and_columns_stay_aligned():
         for pad in range(3):  # The limit on a cell's words falls on each byte of a character.
             escaped = r"\x01" * 32
             ops = f'mod("{escaped}") = "0"\n\nput "{escaped}" "{escaped[: 4 * 20]}{"x" * pad}"\n\nget {"語" * 10}\n\n'
-            done(c, "txn", stdin=ops)
+            assert c.cli("txn", stdin=ops).stdout.startswith(b"FAILURE" if pad else b"SUCCESS")
             assert settled(c)[-1].rstrip('"').endswith("語")
         lines = re.sub("[日本語]", "##", text(c, "-w", "table")).splitlines()
         assert len({line.rindex(" put ") for line in lines if re.search(r"t\d+ put ", line)}) == 1, lines

@@ -344,7 +344,7 @@ def fill_and_recover(c):
             flood.kill()
     assert c.running() == c.ids
     c.restart()
-    run(c, "del", "", "--prefix")
+    run(c, "del", "", "--prefix", "--all")
     compact_and_wait()
     assert c.running() == c.ids
     c.wait_equal()

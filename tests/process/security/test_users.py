@@ -419,7 +419,7 @@ def test_a_password_comes_from_the_terminal_or_from_stdin():
         said(run(c, "user passwd bob", stdin=""), USAGE, "empty")
         said(run(c, "user passwd bob", stdin="a: b\n"), OK)
         assert run(c, "user get bob --user bob --password -", stdin="a: b").returncode == OK
-        said(run(c, "put app/a --user ada --password -", stdin="ada-pw\nvalue\n"), OK)
+        said(run(c, "put app/a - --user ada --password -", stdin="ada-pw\nvalue\n"), OK)
         assert c.get("app/a") == "value\n"
 
 

@@ -102,7 +102,12 @@ class WriteIfCases:
         assert kvs(c, "c")[0]["lease"] == int(lease, 16)
         assert run(c, "put", "c", "4", "--if-value=3", "--lease=abc")[0] == REFUSED
 
-    def test_txn_exits_with_8_only_on_request_and_still_runs_its_failure_branch(self, c):
+    @pytest.mark.parametrize(("failure", "printed"), [("", ""), ("get never\n", "\n")])
+    def test_txn_exits_with_8_if_its_failure_branch_writes_nothing(self, c, failure, printed):
+        script = f'create("never") > "0"\n\nput never 1\n\n{failure}'
+        assert run(c, "txn", stdin=script) == (NOT_MET, f"FAILURE\n{printed}", "")
+
+    def test_txn_whose_failure_branch_writes_exits_with_8_only_on_request(self, c):
         script = 'create("e") = "0"\n\nput e 1\n\nput lost 1\n'
         assert run(c, "txn", "--fail", stdin=script) == (OK, "SUCCESS\n\nOK\n", "")
         assert run(c, "txn", stdin=script) == (OK, "FAILURE\n\nOK\n", "")

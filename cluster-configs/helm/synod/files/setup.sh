@@ -77,9 +77,9 @@ user() {
   esac
 }
 
-# grant NAME ACCESS PREFIX
+# grant NAME ACCESS PREFIX. The schema requires a prefix, so an empty one is meant.
 grant() {
-  synod role grant-permission --prefix -- "$1" "$2" "$3"
+  synod role grant-permission --prefix --all -- "$1" "$2" "$3"
 }
 
 # row INDEX prints the line of that pod's member in $list, and fails if there is none.
