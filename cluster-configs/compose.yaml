@@ -7,6 +7,7 @@ name: synod
 x-node: &node
   build: {context: .., dockerfile: cluster-configs/Dockerfile}
   configs: [{source: nodes, target: /etc/synod.yaml}]
+  environment: {SYNOD_ALLOW_OPEN: "1"} # only this project's network and this machine reach the nodes
   restart: unless-stopped
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

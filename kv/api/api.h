@@ -57,6 +57,7 @@ struct api_figures {
     uint64_t memory_limit; /* how many bytes the process may use */
     uint64_t index_memory; /* how many bytes the key index takes */
     uint32_t sessions_max;
+    bool exposed; /* other machines need no certificate at some client address */
     int64_t certificate_expiry_s; /* since 1970; 0: no TLS */
     int64_t ca_expiry_s;
     int64_t peer_certificate_expiry_s;
@@ -172,6 +173,7 @@ struct api_connection {
     uint64_t heard_us;         /* when its last bytes came */
     bool abandoned;            /* the client has closed its side long after its last request */
     bool probes_only;          /* it came to the metrics port; the server sets it */
+    bool other_account;        /* the node is personal, and this is not its owner */
     bool maybe_browser;        /* its TLS offered HTTP/1.1, as no library for gRPC does */
     bool loopback;             /* the same, in a local cluster: both ends are on loopback */
 };

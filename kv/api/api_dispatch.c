@@ -165,12 +165,22 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
     }
 }
 
+/* While users are off, a personal node gives other accounts only the answers of probes. */
+static bool is_shut_out(const struct api_call *call)
+{
+    return call->connection->other_account && call->method->access != API_OPEN &&
+           !auth_enabled(replica_state(call->api->replica));
+}
+
 static int execute(struct api_call *call, struct bytes message)
 {
     struct api *a = call->api;
     const struct api_method *m = call->method;
     struct ProtobufCMessage *request = NULL;
     int err = OK;
+    if (is_shut_out(call)) {
+        return ERR_PERMISSION; /* Users were turned off after this stream had begun. */
+    }
     arena_reset(&a->arena);
     if (m->request != NULL) {
         err = pb_unpack(m->request, message, &a->arena, &request);
@@ -264,6 +274,13 @@ static void start(struct api_call *call)
     int err = plain ? OK : api_admit(call, caught_up);
     if (err == ERR_AGAIN) {
         api_wire_hold(call->connection, call->grpc_call, api_takes_many(call));
+        return;
+    }
+    if (is_shut_out(call)) {
+        api_finish(call, GRPC_FAILED_PRECONDITION,
+                   "synod: this node belongs to another account of this machine; start your own "
+                   "with 'synod cluster up --base-port PORT', or ask its owner to turn on users "
+                   "or to restart it with SYNOD_ALLOW_OPEN=1");
         return;
     }
     if (err == OK) {

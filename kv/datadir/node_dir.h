@@ -8,6 +8,7 @@
  *     restoring      a restore has not finished, so nothing here counts
  *     alone          a restore has made a one-node store, which needs neither file nor card
  *     tls            the node has served its clients with TLS, and does not start without
+ *     users          users were on at the last start, which had TLS without a CA
  *     joining/       a whole new directory in the making: key, then state and log, then members
  *     damaged-DATE/  what new data has displaced; removed-DATE/ for a removed member
  *
@@ -23,6 +24,8 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "kv/disk/log/logstore.h"
+
+#define NODE_USERS_FILE "users"
 
 enum {
     NODE_PATH_SIZE = 4096 + 64,

@@ -44,6 +44,10 @@ MUST_USE int offline_check(const char *dir, struct buf *report, struct error *er
  * The node may run; then ERR_AGAIN stands for all errors but ERR_VERSION. */
 MUST_USE int offline_inspect(const char *dir, struct buf *report, struct error *error);
 
+/* Whether users are on in the data of a node, which may be running. If the data cannot be read, it
+ * goes by NODE_USERS_FILE, as a start does. */
+bool offline_has_users(const char *dir);
+
 /* Appends what an open directory holds: a few lines, or `all`, for which it reads the stores.
  * Errors: ERR_CORRUPT, ERR_IO. */
 MUST_USE int offline_describe(const struct datadir *dir, bool all, struct buf *report);

@@ -12,6 +12,7 @@
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_kind.h"
 #include "kv/offline/offline.h"
+#include "kv/state/auth/auth.h"
 
 enum { TRIES_MAX = 10 }; /* beside a running node */
 
@@ -106,16 +107,22 @@ static int tell(struct datadir *d, enum look look, struct buf *report, struct er
     return err;
 }
 
-static int look_at(const char *dir, enum look look, struct buf *report, struct error *error)
+static const struct replica_options any_replica = {.state.sessions_max = INT32_MAX};
+
+static struct datadir_options options_of(const char *dir)
 {
     const struct store_ops *log = store_of_log(node_dir_path(dir, "log").text);
-    const struct datadir_options options = {.path = dir,
-                                            .heal = true,
-                                            .log_store = log->name,
-                                            .state_store = store_of_states()->name};
-    const struct replica_options replica = {.state.sessions_max = INT32_MAX};
+    return (struct datadir_options) {.path = dir,
+                                     .heal = true,
+                                     .log_store = log->name,
+                                     .state_store = store_of_states()->name};
+}
+
+static int look_at(const char *dir, enum look look, struct buf *report, struct error *error)
+{
+    const struct datadir_options options = options_of(dir);
     struct datadir *d = xmalloc(sizeof *d);
-    datadir_init(d, &options, &replica);
+    datadir_init(d, &options, &any_replica);
     int err = datadir_open_read_only(d, look == LOOK_RUNNING, error);
     const bool starts = err == OK;
     err = starts && look == LOOK_CHECK ? node_data_scrub(&d->data, error) : err;
@@ -156,4 +163,25 @@ int offline_inspect(const char *dir, struct buf *report, struct error *error)
                  "the node is running, and may have changed its files while they were read: try "
                  "again when it is less busy, or stop it");
     return ERR_AGAIN;
+}
+
+bool offline_has_users(const char *dir)
+{
+    const struct datadir_options options = options_of(dir);
+    struct datadir *d = xmalloc(sizeof *d);
+    struct error error = {0};
+    const bool running = node_dir_stopped(dir, &error) == ERR_LOCKED;
+    bool users = node_dir_has(dir, NODE_USERS_FILE);
+    int err = ERR_AGAIN;
+    for (uint32_t i = 0; i < (running ? TRIES_MAX : 1) && err != OK; i++) {
+        error_clear(&error);
+        datadir_init(d, &options, &any_replica);
+        err = datadir_open_read_only(d, running, &error);
+        if (err == OK && state_applied(d->data.machine) > 0) {
+            users = auth_enabled(d->data.machine);
+        }
+        datadir_release(d);
+    }
+    free(d);
+    return users;
 }

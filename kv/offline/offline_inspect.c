@@ -35,6 +35,7 @@ static const struct {
     {"written", "counts the log's writes, to detect a truncated log"},
     {"lock", "locks out a second process"},
     {"tls", "records that the node does not start without TLS for clients"},
+    {NODE_USERS_FILE, "records that users are on, in case the state is lost"},
     {"alone", "records that a restore created a one-node store"},
     {"initial-cluster", "the initial members that a restore recorded for 'synod etcd'"},
     {"joining", "new data being built while the node joins or heals"},

@@ -19,6 +19,7 @@
 #include "base/hash/secret.h"
 #include "base/mem.h"
 #include "kv/replica/replica_backlog.h"
+#include "kv/server/access/owner_check.h"
 #include "net/listener.h"
 
 enum {
@@ -47,6 +48,7 @@ struct client_listener {
     union client_socket socket;
     struct client_sockets *clients;
     const struct client_address *address;
+    struct owner_check owner;
     uint32_t taken; /* connections in this turn */
     bool more;      /* a connection waits for the next turn */
 };
@@ -543,6 +545,9 @@ static void client_accept(struct client_listener *l)
     }
     make_room(clients);
     api_connection_init(port->api, &c->api);
+    uv_os_fd_t fd = -1;
+    ERR_IGNORE(uv_fileno(&c->socket.handle, &fd)); /* it is open */
+    c->api.other_account = !owner_check_passes(&l->owner, fd);
     c->api.loopback = client_is_local(c);
     c->api.probes_only = clients->probes_only;
     char host[INET6_ADDRSTRLEN] = "a unix socket";
@@ -592,6 +597,10 @@ static int bind_listener(struct client_listener *l, struct error *error)
     }
     rc = rc != 0 ? rc : uv_listen(&l->socket.stream, LISTEN_BACKLOG, on_connection);
     if (rc == 0) {
+        if (!l->address->is_path && !l->clients->probes_only) {
+            owner_check_start(&l->owner, l->clients->port->context->options, place->host.text,
+                              l->address->tls);
+        }
         return OK;
     }
     const struct address_text name =
@@ -664,6 +673,7 @@ static void sockets_stop_listening(struct client_sockets *clients)
     clients->listening = false;
     for (uint32_t i = 0; i < clients->listeners_count; i++) {
         uv_close(&clients->listeners[i].socket.handle, NULL); /* this deletes a unix socket */
+        owner_check_stop(&clients->listeners[i].owner);
     }
     uv_close((uv_handle_t *) &clients->timer, NULL);
 }

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/text/url.h"
+#include "kv/server/access/exposure.h"
 #include "kv/server/memory/memory_gauge.h"
 #include "kv/server/server_context.h"
 #include "kv/server/server_tls.h"
@@ -23,6 +24,7 @@ struct client_address {
     struct server_place place; /* for a unix socket, `host` is the path */
     bool is_path;
     bool tls;
+    enum exposure exposure;
 };
 
 struct client_addresses {

@@ -40,6 +40,9 @@ struct server_options {
     const struct ticket *join;     /* NULL legal; counts if the directory holds no sound member */
     bool unasked;                  /* dir.create comes from no --init */
     bool as_etcd;                  /* it was started with etcd's flags */
+    bool allow_open;               /* it may serve everybody (access/exposure.h) */
+    bool personal;                 /* it serves only its owner (access/owner_check.h) */
+    uint32_t sudo_uid;             /* who has started it with sudo; otherwise 0 */
     uint64_t scrub_rate;           /* bytes a second; 0: no scrubbing */
     uint64_t scrub_pause_us;
     uint64_t memory_limit; /* how many bytes the process may use */

@@ -12,6 +12,7 @@
 #include "base/text/text.h"
 #include "consensus/member_urls.h"
 #include "kv/server/server_internal.h"
+#include "kv/state/auth/auth.h"
 #include "net/port.h"
 
 enum {
@@ -176,6 +177,7 @@ static void find_list(struct server *s, const char *key, const char *text, bool 
         } else {
             find(s, key, url->address, &a.place);
         }
+        a.exposure = exposure_of(s->options, url, a.place.host.text);
         if ((a.is_path || a.place.port != 0) && !is_listed(list, &a)) {
             list->at[list->count++] = a;
         }
@@ -229,6 +231,30 @@ static int settle(const struct server *s, struct client_addresses *list, struct 
     return OK;
 }
 
+/* Refuses client addresses that are open by accident. A node that heals has no state that could
+ * say whether users are on, so a file remembers that. */
+static int check_exposure(const struct server *s, struct error *error)
+{
+    const struct client_addresses *list = &s->clients.addresses;
+    const struct replica *replica = s->context.replica;
+    const bool noted = node_dir_has(s->dir.path, NODE_USERS_FILE);
+    const bool known = replica != NULL && !replica_may_lack_auth(replica);
+    const bool users = known ? auth_enabled(replica_state(replica)) : noted;
+    bool needed = false;
+    for (const struct client_address *a = list->at; a < list->at + list->count; a++) {
+        const struct address_text name = client_address_text(a);
+        int err = exposure_check(s->options, a->exposure, name.text, users, error);
+        if (err != OK) {
+            return err;
+        }
+        needed = needed || a->exposure == EXPOSURE_NEEDS_USERS;
+    }
+    if (needed && !noted) {
+        return node_dir_write(s->dir.path, NODE_USERS_FILE, bytes_str("Users are on.\n"), error);
+    }
+    return noted && !users ? node_dir_delete(s->dir.path, NODE_USERS_FILE, error) : OK;
+}
+
 static int find_all(struct server *s, const struct member_attributes *self, struct error *error)
 {
     const struct server_options *o = s->options;
@@ -240,7 +266,8 @@ static int find_all(struct server *s, const struct member_attributes *self, stru
     find_list(s, "listen_metrics", o->listen_metrics, false, &s->clients.probe_addresses);
     int err = s->process->signalled ? ERR_CLOSED : settle(s, &s->peer_addresses, error);
     err = err != OK ? err : settle(s, &s->clients.addresses, error);
-    return err != OK ? err : settle(s, &s->clients.probe_addresses, error);
+    err = err != OK ? err : settle(s, &s->clients.probe_addresses, error);
+    return err != OK ? err : check_exposure(s, error);
 }
 
 int server_listen_find(struct server *s, const struct member_attributes *self, struct error *error)

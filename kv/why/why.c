@@ -697,6 +697,11 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
     explain_health(list, who, view,
                    (struct explained) {.nospace = in->quorum.memory_full,
                                        .stuck = cut_off || !in->quorum.serves || in->disk_hangs});
+    if (view->known->open) {
+        findings_add(list, FINDING_WARNING, who,
+                     "open to the network, where anybody can read and change all keys; require "
+                     "certificates ('synod help cert'), or run 'synod auth enable'");
+    }
     why_load(list, who, view->known->load);
     why_certificates(list, who, view->known->expiry, (int64_t) (view->known->wall_us / SECOND_US));
     if (in->quorum.serves && !cut_off && own != NULL && !own->ready &&

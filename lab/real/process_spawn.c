@@ -62,8 +62,9 @@ static const char *variable(const char *name)
  * unless it is told not to: the shim calls nothing but the kernel, so both work. */
 static char **environment_new(const struct process_command *c, int shim_fd)
 {
-    static const char *const replaced[] = {"LD_PRELOAD",  "ASAN_OPTIONS",    SHIM_ENV_PAGE,
-                                           SHIM_ENV_ROOT, "SYNOD_ENDPOINTS", "SYNOD_INIT_DELAY"};
+    static const char *const replaced[] = {"LD_PRELOAD",      "ASAN_OPTIONS",    SHIM_ENV_PAGE,
+                                           SHIM_ENV_ROOT,     "SYNOD_ENDPOINTS", "SYNOD_INIT_DELAY",
+                                           "SYNOD_ALLOW_OPEN"};
     char **to = xcalloc(ENVIRONMENT_MAX, sizeof *to);
     uint32_t count = 0;
     for (char **e = environ; *e != NULL && count < ENVIRONMENT_MAX - 8; e++) {
@@ -86,6 +87,7 @@ static char **environment_new(const struct process_command *c, int shim_fd)
     to[count++] = process_text("%s=%s", SHIM_ENV_PAGE, c->page);
     to[count++] = process_text("%s=%s", SHIM_ENV_ROOT, c->data);
     to[count++] = xstrdup("SYNOD_INIT_DELAY=0"); /* the cluster of a run is new */
+    to[count++] = xstrdup("SYNOD_ALLOW_OPEN=1"); /* its network namespaces are private */
     return to;
 }
 

@@ -58,7 +58,7 @@ class LinkedSystem(System):
 
     def start_node(self, number: int) -> None:
         with self.network.inside(number):
-            self[number].start(env=self.environment)
+            self[number].start(env=self.environment | {"SYNOD_ALLOW_OPEN": "1"})
 
     def begin(self) -> None:
         for number in self.ids:

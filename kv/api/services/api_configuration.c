@@ -9,6 +9,7 @@
 #include "base/text/text.h"
 #include "consensus/member_urls.h"
 #include "kv/api/api_call.h"
+#include "kv/state/auth/auth.h"
 #include "proto/configuration.pb-c.h"
 #include "proto/pb.h"
 
@@ -85,6 +86,8 @@ static void add_local(struct api *a, const struct replica_status *status, bool d
         response->log_store = PB_TEXT(figures.log_store);
         response->state_store = PB_TEXT(figures.state_store);
     }
+    response->open = figures.exposed && !auth_enabled(replica_state(api_replica(a))) &&
+                     !replica_lacks_auth(api_replica(a)) && !replica_may_lack_auth(api_replica(a));
     response->contested = status->refusing;
     response->election_us = status->election_us;
     response->phase = (Api__ConfigurationResponse__Phase) replica_phase(api_replica(a));

@@ -23,6 +23,7 @@ struct review {
     const char *data_dir;      /* NULL unless the user has chosen a node */
     const char *listen_peer;   /* HOST:PORT, or "" */
     const char *listen_client; /* a list of URLs, or "" */
+    bool needs_users;          /* the nodes start only if their data has users on */
     struct findings findings;
 };
 

@@ -385,6 +385,24 @@ static void compare(struct survey *s, const struct node *n)
     }
 }
 
+/* Without a node's data, only the running cluster can say whether users are on. */
+static void review_users(struct review *r)
+{
+    const Api__AuthStatusRequest request = API__AUTH_STATUS_REQUEST__INIT;
+    const struct client_request call = {
+        .path = CLIENT_AUTH_STATUS, .timeout_ms = ASK_MS, .endpoint = CLIENT_ANY, .guest = true};
+    const struct client_result result = cli_try(r->cli, call, &request.base);
+    const Api__AuthStatusResponse *answer =
+        cli_unpack(r->cli, &result, &api__auth_status_response__descriptor);
+    if (answer == NULL || !answer->enabled) {
+        findings_add(&r->findings, FINDING_PROBLEM, r->config->file,
+                     "clients beyond loopback need no certificate, so a node starts only if its "
+                     "data has users on, and %s; set tls.ca; for logins with passwords, set "
+                     "tls.client_certs to optional; to serve everybody, set SYNOD_ALLOW_OPEN=1",
+                     answer == NULL ? "no quorum confirms that" : "they are off");
+    }
+}
+
 int review_nodes(struct review *r, const struct tls_files *tls)
 {
     struct cli *cli = r->cli;
@@ -412,6 +430,9 @@ int review_nodes(struct review *r, const struct tls_files *tls)
         } else if (s.rows[i].known == NULL && !s.nodes[i].foreign) {
             review_stranger(r, &s.nodes[i], cli->endpoints[i], answers > 0);
         }
+    }
+    if (r->needs_users) {
+        review_users(r);
     }
     if (answers == 0) {
         cli_print(cli, "no node of this cluster answers, so nothing is compared\n");

@@ -10,7 +10,7 @@
 #include "base/text/url.h"
 #include "consensus/member_urls.h"
 #include "kv/cli/node/cli_review.h"
-#include "kv/cli/node/serve_options.h"
+#include "kv/cli/node/serve_access.h"
 #include "kv/config/config_apply.h"
 #include "net/address.h"
 
@@ -73,8 +73,11 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
     struct config *c = s->config;
     struct server_options *o = &s->options;
     const char *node = args->values[SERVE_NODE].text;
-    bool all = c->self == NULL && node == NULL;
-    int code = serve_choose_node(cli, c, all ? c->cluster.members[0].name : node);
+    const char *dir = args->values[SERVE_DATA_DIR].text;
+    const bool joined = !c->alone && (o->join != NULL || (dir != NULL && cli_has_member_file(dir)));
+    const bool all = c->self == NULL && node == NULL && !joined;
+    int code = joined ? serve_choose_joined(cli, c, args)
+                      : serve_choose_node(cli, c, all ? c->cluster.members[0].name : node);
     code = code != CLI_OK ? code : serve_map_options(cli, args, s);
     struct review r = {.cli = cli,
                        .config = c,
@@ -88,7 +91,10 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
             code != CLI_OK || !all ? code : serve_choose_node(cli, c, c->cluster.members[i].name);
         config_apply_reloaded(c, o);
         serve_map_tls(cli, c, args, o);
-        code = code != CLI_OK ? code : review_tls(&r, c->self, o);
+        code = code != CLI_OK ? code : serve_access_predict(cli, s, all ? &r.needs_users : NULL);
+        if (code == CLI_OK && c->self->id != 0) { /* else the file lacks the member's addresses */
+            code = review_tls(&r, c->self, o);
+        }
     }
     return code != CLI_OK ? code : review_run(&r, &o->tls);
 }

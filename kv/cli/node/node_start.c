@@ -16,6 +16,7 @@
 #include "kv/cli/node/cli_review.h"
 #include "kv/cli/node/etcd_member.h"
 #include "kv/cli/node/other_data.h"
+#include "kv/cli/node/serve_access.h"
 #include "kv/cli/node/serve_options.h"
 #include "kv/config/config.h"
 #include "kv/config/etcd/etcd_node.h"
@@ -109,8 +110,7 @@ const char *cli_advice_after_sync(int number)
     return remedy_after_write(number == ENOSPC || number == EDQUOT ? ERR_NO_SPACE : ERR_IO);
 }
 
-/* A node that joins or has a directory need not be in the file. */
-static int choose_joined(struct cli *cli, struct config *c, const struct cli_args *args)
+int serve_choose_joined(struct cli *cli, struct config *c, const struct cli_args *args)
 {
     const char *dir = args->values[SERVE_DATA_DIR].text;
     const char *node = args->values[SERVE_NODE].text;
@@ -236,12 +236,20 @@ int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s)
     if (s->etcd == NULL) {
         warn_of_etcd_variables(cli->env);
     }
-    int code = s->config->joined ? choose_joined(cli, s->config, args)
+    int code = s->config->joined ? serve_choose_joined(cli, s->config, args)
                                  : serve_choose_node(cli, s->config, args->values[SERVE_NODE].text);
     if (code == CLI_OK) {
         code = serve_map_options(cli, args, s);
     }
+    /* The processes of a service belong to its manager. */
+    if (args->values[SERVE_LOCAL_CLUSTER].set && cli->env->notify_socket == NULL) {
+        cluster_buttons_init(&s->buttons, cli->env, args->values[SERVE_LOCAL_CLUSTER].text);
+        s->options.api.process = cluster_buttons_press;
+        s->options.api.process_ctx = &s->buttons;
+        s->options.local_cluster = args->values[SERVE_LOCAL_CLUSTER].text;
+    }
     code = code != CLI_OK ? code : etcd_member_refuse(cli, s->options.dir.path, NULL);
+    code = code != CLI_OK ? code : serve_access_start(cli, args, s);
     if (code != CLI_OK) {
         return code;
     }
@@ -271,13 +279,6 @@ int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s)
                                                        .read = config_read,
                                                        .take = reload,
                                                        .ctx = s};
-    /* The processes of a service belong to its manager. */
-    if (args->values[SERVE_LOCAL_CLUSTER].set && cli->env->notify_socket == NULL) {
-        cluster_buttons_init(&s->buttons, cli->env, args->values[SERVE_LOCAL_CLUSTER].text);
-        s->options.api.process = cluster_buttons_press;
-        s->options.api.process_ctx = &s->buttons;
-        s->options.local_cluster = args->values[SERVE_LOCAL_CLUSTER].text;
-    }
     int err = server_run(&s->options, &cli->failure);
     if (err == OK) {
         return CLI_OK;
@@ -477,7 +478,8 @@ int serve_load(struct cli *cli, struct cli_args *args, struct serve *s)
                         "--config FILE is required for --node and --check; ready-made files are in "
                         "cluster-configs/");
     }
-    const int code = dir == NULL || v[SERVE_CHECK].set ? CLI_OK : cli_check_data_dir(cli, dir);
+    int code = dir == NULL || v[SERVE_CHECK].set ? CLI_OK : cli_check_data_dir(cli, dir);
+    code = code != CLI_OK ? code : serve_access_read(cli, args, &s->options);
     if (code != CLI_OK) {
         return code;
     }

@@ -69,6 +69,10 @@ int serve_load(struct cli *cli, struct cli_args *args, struct serve *s);
 /* Sets c->self by a name or id, or if `node` is NULL, as the file says. Returns an exit code. */
 int serve_choose_node(struct cli *cli, struct config *c, const char *node);
 
+/* Sets c->self for a node that joins or has a directory, and so need not be in the file. Returns an
+ * exit code. */
+int serve_choose_joined(struct cli *cli, struct config *c, const struct cli_args *args);
+
 /* Runs the node until it stops. Returns an exit code. */
 int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s);
 

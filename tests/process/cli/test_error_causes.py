@@ -216,7 +216,7 @@ def test_a_store_on_loopback_is_told_how_to_grow(sh):
     moved = sh("synod member update n1 --peer 10.9.0.1:2380 --client 10.9.0.1:2379 --timeout 20s")
     assert "a plain restart is enough" in moved and "'synod member replace 2'" in moved
     assert "need 10.9.0.1:2379 instead of 127.0.0.1:2379 in --endpoints" in moved
-    sh("synod cluster stop n1; synod cluster start n1")
+    sh("synod cluster stop n1; SYNOD_ALLOW_OPEN=1 synod cluster start n1")
     assert "@10.9.0.1:2380" in sh("synod member replace 2 --endpoints 10.9.0.1:2379 --timeout 20s")
     assert re.search("has moved since.*'synod member replace .*3", sh("synod why --endpoints 10.9.0.1:2379"))
 

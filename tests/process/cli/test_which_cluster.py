@@ -176,7 +176,8 @@ def test_cluster_up_greets_briefly_and_outlasts_a_kill_of_all_nodes(sh: Shell, r
 
 def start_with_clients_on(sh: Shell, host: str) -> None:
     sh("ip address add 172.17.0.1/32 dev lo; synod cluster up -d; synod put k v --timeout 1m; synod cluster down")
-    sh(f"""sed -i 's/client: "127.0.0.1/client: "{host}/' synod-data/cluster.yaml; synod cluster up -d""")
+    sh(f"""sed -i 's/client: "127.0.0.1/client: "{host}/' synod-data/cluster.yaml""")
+    sh("SYNOD_ALLOW_OPEN=1 synod cluster up -d")
 
 
 @pytest.mark.parametrize("host", ["0.0.0.0", pytest.param("[::]", marks=pytest.mark.needs("/proc/net/if_inet6"))])

@@ -163,7 +163,7 @@ def test_buttons_are_refused_outside_a_local_cluster():
         refused("only 'synod cluster up'")
         c[1].start(*local, env={"NOTIFY_SOCKET": "@synod-test-nobody"})
         refused("only 'synod cluster up'")
-        c[1].start(*local, "--listen-client", f"0.0.0.0:{c[1].client_port}")
+        c[1].start(*local, "--listen-client", f"http://0.0.0.0:{c[1].client_port}")
         refused("on loopback")
     with Cluster(nodes=2) as c:
         c[2].host = "far..away"  # no name server is asked for a name with an empty label

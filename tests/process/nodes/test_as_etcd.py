@@ -316,7 +316,7 @@ def test_the_wildcard_covers_ipv6_only_under_the_name_etcd():
             "listen-metrics-urls": "https://0.0.0.0:4",
         }
         c[1].spawn([*net.enter, link(c), *words(flags), "--auto-tls"])
-        c[2].spawn([*net.enter, SYNOD, "serve", "--listen-client=0.0.0.0:5", "--listen-peer=0.0.0.0:6"])
+        c[2].spawn([*net.enter, SYNOD, "serve", "--listen-client=http://0.0.0.0:5", "--listen-peer=0.0.0.0:6"])
         c[1].says(READY)
         c[2].says("leads")
         listeners = {line.split()[3] for line in net.attempt("ss", "-Hltn").stdout.splitlines()}

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from local_shell import shell_in
-from synod_cluster import LOCAL, OK, PATIENCE, PORT_IN_USE, ROOT, SYNOD, LocalCluster, Skip, wait_for
+from synod_cluster import LOCAL, PATIENCE, PORT_IN_USE, REFUSED, ROOT, SYNOD, LocalCluster, Skip, wait_for
 
 EXAMPLES = Path(ROOT, "cluster-configs")
 NOBODY = 65534
@@ -76,7 +76,7 @@ def test_another_user_is_sent_to_the_owner():
 
         for words in "down", "up", "heal", "stop leader", "start n1", "pause n1", "logs leader":
             assert f"user root, so run: sudo {program} cluster {words} --dir {c.dir}\n" in said(f"cluster {words}")
-        assert "user root" in said("cluster status", OK)
+        assert "user root" in said("cluster status", REFUSED)
         assert "user root" in said("get k")
         Path(c[1].data_dir, "lock").chmod(0o644)
         assert "may not stop n1; the cluster belongs to the user root" in said("cluster down")

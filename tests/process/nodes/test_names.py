@@ -99,7 +99,7 @@ def silent_name_server():
 def test_names_appear_late_and_a_member_moves():
     names(a="127.0.0.11", c="192.0.2.1")
     with cluster("a", "b", "c") as c:
-        check = synod("serve", "--config", c.config_path, "--check")
+        check = synod("serve", "--config", c.config_path, "--check", env={"SYNOD_ALLOW_OPEN": "1"})
         assert check.returncode == OK and check.stderr.count(b"cannot resolve") == 1, check
         assert b"n2: b: cannot resolve" in check.stderr and b"n1: a resolves to loopback" in check.stderr, check
         c.start(ready=False)

@@ -71,7 +71,7 @@ def test_node_waits_for_each_of_its_addresses_and_stops_at_a_signal():
         node.host = "10.37.0.1"
         c.write_config()
         client = f"10.37.0.2:{node.client_port}"
-        command = [*isolated, *node.command_line(["--listen-client", client], None)]
+        command = [*isolated, *node.command_line(["--listen-client", f"http://{client}"], None)]
 
         def inside(*words):
             enter = ["nsenter", f"--target={node.pid}", "--user", "--net", "--preserve-credentials"]

@@ -52,7 +52,7 @@ def test_a_file_that_will_hurt():
             (1, {"storage": {"reserve": "false"}}, OK, "warning: FILE: storage.reserve is false"),
             (1, {"storage": {"scrub_bytes_per_second": 0}}, OK, "warning: FILE: storage.scrub"),
             (1, {"consensus": {"check_quorum": "false"}}, OK, "warning: FILE: consensus.pre_vote"),
-            (1, {"node": {"listen_client": "0.0.0.0:1"}}, OK, "warning: FILE: clients use plain text")):
+            (1, {"node": {"listen_client": "http://0.0.0.0:1"}}, OK, "warning: FILE: clients use plain text")):
         with Cluster(nodes=nodes, sections=sections) as c:
             check(c, code, text, "no node of this cluster")
     with Cluster() as c:

@@ -183,7 +183,7 @@ def test_node_without_tls_says_so():
         c[1].says("it speaks TLS, and this node does not")
         c[1].stop()
         assert "beyond loopback" not in c[1].log()
-        c[1].start("--listen-client", f"0.0.0.0:{c[1].client_port}")
+        c[1].start("--listen-client", f"http://0.0.0.0:{c[1].client_port}")
         c[1].says("listens beyond loopback without TLS")
 
 

@@ -1,0 +1,283 @@
+"""Whom a node serves by default: nobody beyond loopback, and in a local cluster only its owner."""
+
+import contextlib
+import json
+import os
+import shutil
+import socket
+import struct
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from local_shell import shell_in
+from machines import Namespace
+from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, LocalCluster, Skip, synod, wait_for
+
+OPEN = {"SYNOD_ALLOW_OPEN": "1"}
+TLS = {"cert": "certs/node-n1.crt", "key": "certs/node-n1.key"}
+OTHER, SUDOER = 61001, 61002
+NOT_YOURS = "belongs to another account"
+
+
+@pytest.fixture
+def sh(tmp_path):
+    yield from shell_in(tmp_path)
+
+
+# ---- Beyond loopback
+
+
+class Networked(Cluster):
+    """Nodes at 10.9.0.1, in a network namespace that leads nowhere."""
+
+    def __init__(self, nodes=1, **sections):
+        super().__init__(nodes=nodes, sections=sections)
+        self.stack = contextlib.ExitStack()
+        self.net = Namespace(self.stack, ["unshare", "--user", "--map-root-user", "--net"])
+        self.net.run("ip", "address", "add", "10.9.0.1/32", "dev", "lo")
+        for node in self.nodes.values():
+            node.host = "10.9.0.1"
+        self.write_config()
+        self.scheme = "https://" if "tls" in sections else ""
+        self.run("cert", "--config", self.config_path)
+
+    def close(self):
+        super().close()
+        self.stack.close()
+
+    def run(self, *words, code=OK, env=()):
+        trust = ["SYNOD_CACERT=certs/ca.crt"] if self.scheme else []
+        endpoints = ",".join(self.scheme + endpoint for endpoint in self.endpoints)
+        result = self.net.attempt("env", "-C", self.dir, f"SYNOD_ENDPOINTS={endpoints}", *trust, *env, SYNOD, *words)
+        assert result.returncode == code, result
+        return result.stdout + result.stderr
+
+    def check(self, code, *flags):
+        return self.run("serve", "--config", self.config_path, "--check", *flags, code=code)
+
+    def launch(self, number=1, *flags, env=None):
+        Path(self[number].log_path).write_text("")
+        self[number].spawn([*self.net.enter, *self[number].command_line(flags, None)], env)
+
+    def serves(self, *flags, env=None):
+        self.launch(1, *flags, env=env)
+        self[1].says("serving clients")
+
+    def refuses(self, *flags):
+        self.launch(1, *flags)
+        assert self[1].wait() == LOCAL
+        return self[1].log()
+
+
+@pytest.mark.parametrize(
+    ("sections", "advice"),
+    [
+        ({}, "--tls-dir"),
+        ({"node": {"listen_client": "0.0.0.0:1"}}, "--tls-dir"),
+        ({"node": {"listen_client": "http://127.0.0.1:1,0.0.0.0:2"}}, "--tls-dir"),
+        ({"tls": TLS}, "tls.ca"),
+    ],
+)
+def test_an_open_node_is_refused_unless_the_variable_is_set(sections, advice):
+    with Networked(**sections) as c:
+        for said in c.check(LOCAL, "--node", 1), c.refuses():
+            assert said.index(advice) < said.index("SYNOD_ALLOW_OPEN=1")
+        assert not os.path.exists(c[1].data_dir)
+        c.run("serve", "--config", c.config_path, "--check", env=["SYNOD_ALLOW_OPEN=1"])
+        c.serves(env=OPEN)
+        assert c[1].stop() == OK
+        assert advice in c.refuses()
+        assert "give 1 (on) or 0 (off)" in c.run("serve", code=USAGE, env=["SYNOD_ALLOW_OPEN=maybe"])
+
+
+@pytest.mark.parametrize("how", ["http", "optional"])
+def test_settings_can_say_that_it_is_meant_and_why_warns_until_users_are_on(how):
+    with Networked(**({"tls": TLS | {"client_certs": "optional"}} if how == "optional" else {})) as c:
+        flags = ["--listen-client", f"http://{c[1].endpoint}"] if how == "http" else []
+        c.check(OK, *flags)
+        c.serves(*flags)
+        c.run("user", "add", "root:secret", "--timeout=1m")
+        assert "warning: n1: open to the network" in c.run("why")
+        c.run("auth", "enable", "--timeout=1m")
+        assert "open" not in c.run("why")
+
+
+def test_a_host_name_counts_for_the_address_to_which_it_leads():
+    with Networked() as c:
+        assert "has no TLS" in c.refuses("--listen-client", "10.9.1:1")  # The resolver makes this 10.9.0.1.
+        c.check(LOCAL, "--listen-client", "10.9.1:1")
+        c.serves("--listen-client", "127.1:1")
+
+
+def test_tls_with_users_on_starts_and_heals_but_not_once_they_are_off():
+    login = "--user=root:secret", "--timeout=1m"
+    with Networked(3, tls=TLS) as c:
+        for number in c.ids:
+            c.launch(number, env=OPEN)
+            c[number].says("serving clients")
+        c.run("user", "add", "root:secret", "--timeout=1m")
+        assert "they are off" in c.check(REFUSED)
+        c.run("auth", "enable", "--timeout=1m")
+        assert "users" not in c.check(OK)
+        c.run("get", "a", *login, "--endpoints", f"https://{c[1].endpoint}")
+        assert c[1].stop() == OK
+        c.check(OK, "--data-dir", c[1].data_dir)
+        c.serves()
+        for lost in "state", "log":
+            assert c[1].stop() == OK
+            shutil.rmtree(Path(c[1].data_dir, lost))
+            c.serves("--no-init")
+            c.run("get", "a", *login, "--endpoints", f"https://{c[1].endpoint}")
+        c.run("auth", "disable", *login, "--endpoints", f"https://{c[1].endpoint}")
+        assert c[1].stop() == OK
+        assert "users" in c.check(LOCAL, "--data-dir", c[1].data_dir)
+        assert "users" in c.refuses()
+
+
+def test_a_refused_joiner_keeps_its_token_and_is_checked_at_its_own_address():
+    with Networked() as c:
+        c.serves("--listen-client", f"http://{c[1].endpoint}")
+        said = c.run("member", "add", "--learner", "--peer=10.9.0.1:1", "--client=10.9.0.1:2", "--timeout=1m")
+        join = [*said[said.index("synod serve --join") :].splitlines()[0].split()[1:], "--data-dir=joiner"]
+        assert "has no TLS" in c.run(*join, code=LOCAL)
+        with subprocess.Popen([*c.net.enter, SYNOD, *join], cwd=c.dir, env=os.environ | OPEN) as joiner:
+            try:
+                wait_for(Path(c.dir, "joiner/members").exists, "the join")
+            finally:
+                joiner.terminate()
+        assert "10.9.0.1:2 has no TLS" in c.check(LOCAL, "--data-dir=joiner")
+
+
+def test_a_local_cluster_remembers_the_choice_and_a_restart_checks_first(sh):
+    def processes():
+        return [node["Pid"] for node in json.loads(sh("synod cluster status -w json 2>&- || true"))["Nodes"]]
+
+    sh("synod cluster up -d")
+    before = processes()
+    for address, cause in ("10.9.0.1", "does not have the address"), ("0.0.0.0", "--tls"):
+        sh(f"""sed -i '/n3/s/client: "[0-9.]*/client: "{address}/' synod-data/cluster.yaml""")
+        allow = int(address != "0.0.0.0")
+        assert cause in sh(f"SYNOD_ALLOW_OPEN={allow} synod cluster restart", LOCAL)
+        assert processes() == before
+    sh("synod cluster restart n3", LOCAL)
+    sh("SYNOD_ALLOW_OPEN=1 synod cluster restart n3; synod cluster restart n3; synod cluster down; synod cluster up -d")
+    sh("SYNOD_ALLOW_OPEN=0 synod cluster restart n1; synod cluster restart n1")
+    sh("synod cluster restart n3", LOCAL)
+
+
+# ---- Other accounts
+
+
+@contextlib.contextmanager
+def account(uid):
+    """A socket belongs to the account that creates it."""
+    if os.getuid() != 0:
+        raise Skip("needs root")
+    os.seteuid(uid)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+
+
+def send(node, uid, path, body):
+    with account(uid):
+        connection = socket.socket()
+    connection.settimeout(PATIENCE)
+    connection.connect((node.host, node.client_port))
+    connection.sendall(f"POST /v3/{path} HTTP/1.0\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+    return connection
+
+
+def answer(node, uid, path="kv/range", body='{"key": "YQ=="}'):
+    with send(node, uid, path, body) as connection:
+        return connection.makefile().read()
+
+
+def is_served(node, uid):
+    said = answer(node, uid)
+    assert (NOT_YOURS in said) != ('"header"' in said), said
+    return NOT_YOURS not in said
+
+
+def test_a_local_cluster_serves_its_owner_root_and_the_caller_of_sudo():
+    owner = 61003
+    with account(0), LocalCluster(1) as c:
+        program = shutil.copy(SYNOD, c.dir)
+        os.chown(c.dir, owner, owner)
+        environment = os.environ | {"SUDO_UID": str(SUDOER)}
+        subprocess.run([program, "cluster", "up", "-d", "--dir", c.dir], user=owner, env=environment, check=True)
+        assert [is_served(c[1], uid) for uid in (owner, 0, SUDOER, OTHER)] == [True, True, True, False]
+        assert NOT_YOURS in answer(c[1], OTHER, "live/process", '{"action": "PAUSE", "members": [1]}')
+        assert NOT_YOURS in answer(c[1], OTHER, "watch", '{"create_request": {"key": "YQ=="}}')
+        for words in "user add root:secret", "auth enable":
+            assert synod(*words.split(), "--endpoints", c[1].endpoint).returncode == OK
+        assert '"token"' in answer(c[1], OTHER, "auth/authenticate", '{"name": "root", "password": "secret"}')
+
+
+def test_the_variable_shares_a_local_cluster_for_good():
+    with account(0), LocalCluster(1) as c:
+        assert synod("cluster", "up", "-d", "--dir", c.dir, env=OPEN).returncode == OK
+        c.command("restart")
+        assert is_served(c[1], OTHER)
+
+
+@pytest.mark.parametrize(("flags", "shared"), [([], False), (["--data-dir=data", "--init"], True)])
+def test_serve_is_personal_only_without_a_file_and_a_directory(flags, shared):
+    with account(0), Cluster(1) as c:
+        c[1].spawn([SYNOD, "serve", "--client", c[1].endpoint, "--peer", f"127.0.0.1:{c[1].peer_port}", *flags])
+        c.wait_ready()
+        assert is_served(c[1], OTHER) == shared
+
+
+def test_a_connection_that_has_closed_is_refused_and_one_that_waits_is_served():
+    with account(0), Cluster(1) as c:
+        c[1].start("--local-cluster", c.dir)
+        c.wait_ready()
+        c[1].pause()
+        send(c[1], OTHER, "kv/put", '{"key": "YQ=="}').close()
+        with send(c[1], 0, "kv/put", '{"key": "Yg=="}') as waiting:
+            waiting.shutdown(socket.SHUT_WR)
+            c[1].resume()
+            assert '"header"' in waiting.makefile().read()
+        assert (c.get("a"), c.get("b")) == (None, "")
+
+
+def test_the_owner_is_never_refused_among_short_connections():
+    with Cluster(1) as c:
+        c[1].start("--local-cluster", c.dir)
+        c.wait_ready()
+
+        def call(number):
+            with socket.create_connection((c[1].host, c[1].client_port), PATIENCE) as connection:
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", number % 2, 0))
+                connection.sendall(b"POST /v3/maintenance/status HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}")
+                return number % 3 == 0 or '"header"' in connection.makefile().read()
+
+        with ThreadPoolExecutor(16) as pool:
+            assert all(pool.map(call, range(3000)))
+
+
+SANDBOX = """
+#include <errno.h>
+#include <sys/syscall.h>
+long syscall(long number, ...);
+int socket(int family, int type, int protocol)
+{
+    errno = EAFNOSUPPORT;
+    return family == 16 /* AF_NETLINK */ ? -1 : (int) syscall(SYS_socket, family, type, protocol);
+}
+"""
+
+
+@pytest.mark.needs("cc")
+def test_a_node_serves_everybody_if_the_kernel_cannot_tell():
+    with account(0), Cluster(1) as c:
+        library = f"{c.dir}/sandbox.so"
+        subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", library], input=SANDBOX.encode(), check=True)
+        c[1].start("--local-cluster", c.dir, env={"LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"})
+        c.wait_ready()
+        assert is_served(c[1], OTHER) and "the kernel does not tell" in c[1].log()
