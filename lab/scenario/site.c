@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "lab/scenario/roles.h"
 #include "lab/scenario/scenario_step.h"
 
 /* The numbers of a line. Each is read into a variable of its own, so the offsets are 0. */
@@ -142,6 +143,19 @@ int sites_check(const struct scenario *s, struct buf *error)
                               clients, s->clients);
     }
     return OK;
+}
+
+uint32_t sites_nodes(const struct scenario_sites *sites, struct bytes name)
+{
+    uint32_t nodes = 0;
+    uint32_t target;
+    for (uint32_t node = 1; node <= SCENARIO_NODES_MAX; node++) {
+        uint8_t site = sites->of_node[node];
+        if (site != 0 && word_is(name, sites->at[site - 1].name)) {
+            nodes |= 1U << node;
+        }
+    }
+    return target_by_name(name, &target) ? 0 : nodes;
 }
 
 uint32_t sites_of_client(const struct scenario_sites *sites, uint32_t client)

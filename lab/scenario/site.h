@@ -26,6 +26,10 @@ void sites_print(struct printer *p, const struct scenario_sites *sites);
  * ERR_INVALID, described in `error`, which may be NULL. */
 MUST_USE int sites_check(const struct scenario *s, struct buf *error);
 
+/* Returns the nodes of the site with this name, as bits by their number, or 0. A word that names a
+ * node or a role is not a site. */
+uint32_t sites_nodes(const struct scenario_sites *sites, struct bytes name);
+
 /* Returns the index of the site of a client. The scenario must have sites and this client. */
 uint32_t sites_of_client(const struct scenario_sites *sites, uint32_t client);
 

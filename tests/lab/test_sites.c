@@ -100,6 +100,51 @@ TEST(test_sites_are_printed_as_they_are_read)
     scenario_release(&after);
 }
 
+/* The sites are declared after the fault, and one of them has the name of a keyword. */
+static void print_fault(const char *fault, struct buf *out)
+{
+    struct scenario s;
+    buf_init(out, TEXT_MAX);
+    assert_int_equal(buf_printf(out,
+                                "nodes 5\nclients 4\nat 1s %s\n"
+                                "site east nodes 1 2 clients 4 delays 0 0 0\n"
+                                "site us-west nodes 3 4 delays 0 0 0\n"
+                                "site slow nodes 5 delays 0 0 0\n",
+                                fault),
+                     OK);
+    assert_int_equal(scenario_parse(buf_bytes(out), &s, NULL), OK);
+    assert_int_equal(scenario_check(&s, NULL), OK);
+    buf_clear(out);
+    assert_int_equal(scenario_print(&s, out), OK);
+    assert_int_equal(buf_append(out, "", 1), OK);
+    scenario_release(&s);
+}
+
+TEST(test_sites_stand_for_their_nodes_in_faults)
+{
+    static const char *const same[][2] = {
+        {"power-loss east for 1s", "power-loss 1 2 for 1s"},
+        {"crash slow", "crash 5"},
+        {"crash 3 east", "crash 3 1 2"},
+        {"disk east slow 10", "disk 1 slow 10\nat 1s disk 2 slow 10"},
+        {"partition east 5 | us-west", "partition 1 2 5 | 3 4"},
+        {"isolate east for 1s", "partition rest | 1 2 for 1s"},
+        {"isolate 5 us-west", "partition rest | 5 | 3 4"},
+        {"cut east <-> us-west", "cut 1<->3\nat 1s cut 1<->4\nat 1s cut 2<->3\nat 1s cut 2<->4"},
+        {"cut leader->east", "cut leader->1\nat 1s cut leader->2"},
+        {"cut east<->east", "cut 1->2\nat 1s cut 2->1"},
+        {"link all->east delay 9ms", "link us-west->east delay 9ms\nat 1s link 5->east delay 9ms"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(same); i++) {
+        struct buf texts[2];
+        print_fault(same[i][0], &texts[0]);
+        print_fault(same[i][1], &texts[1]);
+        assert_string_equal((const char *) texts[0].data, (const char *) texts[1].data);
+        buf_release(&texts[0]);
+        buf_release(&texts[1]);
+    }
+}
+
 TEST(test_sites_errors_name_their_cause)
 {
     static const struct {
@@ -119,6 +164,11 @@ TEST(test_sites_errors_name_their_cause)
         {"site a nodes 1 2 3 clients 4 delays 0 0", "itself included: 1 instead of 2"},
         {"site a nodes 1 2 clients 4 delays 0", "node 3 is at no site"},
         {"site a nodes 1 2 3 4 clients 4 delays 0", "site a: there is no node 4"},
+        {"site a nodes 1 2 delays 0\nat 1s crash b", "or a site that has nodes"},
+        {"site a nodes 1 2 delays 0\nat 1s crash a 2", "`2`: each node may be named only once"},
+        {"site a nodes 1 2 delays 0\nat 1s isolate a b", "`b`: a site or a node"},
+        {"site a nodes 1 2 delays 0\nat 1s cut a<->b", "`a<->b`: a link is expected"},
+        {"site a nodes 1 2 delays 0\nat 1s cut a<->all", "there is no link between"},
         {"site a nodes 1 2 3 clients 5 delays 0", "add up to 5, but the script has `clients 4`"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
