@@ -64,7 +64,7 @@ static const struct {
 
 /* These are all that a newcomer needs. */
 #define FIRST_COMMANDS                                                                             \
-    "  synod-sim compare --situations      compare the engines, on one screen\n"                   \
+    "  synod-sim compare                   compare the engines, on one screen\n"                   \
     "  synod-sim compare isolate-leader    compare them under one fault\n"                         \
     "  synod-sim compare --list            list the built-in faults\n"                             \
     "  synod-sim play crash-leader         replay a fault on every engine\n"

@@ -66,14 +66,14 @@ compare:
 	$(if $(STORE),$(if $(ON_PROCESSES),,$(error STORE needs real processes: add REAL=1)))
 	@scripts/install-deps $(if $(ON_PROCESSES),,--only Chart.js)
 	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim $(if $(ON_PROCESSES),$(BIN)/synod $(SHIM))
-	@$(PUBLISH_COMPARISON) $(BIN)/synod-sim compare $(if $(filter-out 0,$(ALL)),,--situations) --trials $(TRIALS) \
+	@$(PUBLISH_COMPARISON) $(BIN)/synod-sim compare $(if $(filter-out 0,$(ALL)),--all,--situations) --trials $(TRIALS) \
 	  --output $(COMPARISON) $(if $(filter-out 0,$(call typed,CLASSIC)),--classic) \
 	  $(if $(NODES),--nodes '$(NODES)') $(if $(ON_PROCESSES),--real) $(if $(STORE),--store '$(STORE)')
 
 # Every built-in script and series gives the result that it expects, with its default trials.
 built-in-scripts:
 	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim
-	$(BIN)/synod-sim compare --quiet --no-output
+	$(BIN)/synod-sim compare --all --quiet --no-output
 	for series in lab/faults/series/*.fault; do \
 	  $(BIN)/synod-sim compare --quiet --no-output $$series || exit; \
 	done

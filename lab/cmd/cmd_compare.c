@@ -39,7 +39,7 @@ static const struct cmd_flag both_flags[] = {
     CMD_NUMBER(
         "trials", 0, 1, COMPARE_TRIALS_MAX,
         "number of trials (compare: " HELP_NUMBER(TRIALS_SIM) " per script and engine, "
-        HELP_NUMBER(TRIALS_SITUATIONS) " with --situations or a series, "
+        HELP_NUMBER(TRIALS_SITUATIONS) " in the standard comparison or a series, "
         HELP_NUMBER(TRIALS_REAL) " with --real; figures: depends on the figure)"),
     {"seed", 's', FLAG_TEXT, "SEED",
      .help = "seed of the first trial; later trials count up (compare: the script's; figures: 1)"},
@@ -64,7 +64,8 @@ static const struct cmd_flag compare_flags[] = {
                "3 to 7 nodes, for the scripts that work at any size (each script's own)"),
     CMD_STORE,
     {"netns", .help = "with --real: cut links with network namespaces (needs root)"},
-    {"situations", .help = "run the standard situations and print one screen (make compare)"},
+    {"situations", .help = "run the standard comparison, which is the default without a SCRIPT"},
+    {"all", .help = "run all built-in scripts, which takes a long time, and print a summary"},
     {"details", .help = "also print every measure of every script, and the confidence intervals"},
     {"classic", .help = "turn off Synod's extensions to the papers, unless a series varies them; "
                         "safety is checked, but `expect` lines are not"},
@@ -164,6 +165,30 @@ static int parse_engines(const struct cmd_args *args, struct compare_options *o,
                : cmd_etcd(args, o->engines, o->engines_count, &o->etcd, o->etcd_version, error);
 }
 
+/* A job that wants only the exit code must say how much it checks. */
+static int parse_scope(const struct cmd_args *args, struct compare_options *o, struct buf *error)
+{
+    bool all = cmd_given(args, "all");
+    bool situations = cmd_given(args, "situations");
+    bool lists = cmd_given(args, "list");
+    bool only_checks = cmd_given(args, "quiet") || cmd_given(args, "no-output");
+    o->named = args->cli.words_count > 0;
+    if (all && situations) {
+        return cmd_wrong(error, "--all and --situations contradict each other");
+    }
+    if (o->named && (all || situations)) {
+        return cmd_wrong(error, "--%s chooses the scripts itself; leave out %.80s",
+                         all ? "all" : "situations", args->cli.words[0]);
+    }
+    bool chosen = o->named || all || situations;
+    if (!chosen && only_checks && !lists) {
+        return cmd_wrong(error, "with --quiet or --no-output, say what to check: --all for every "
+                                "built-in script, --situations for the standard ones, or a SCRIPT");
+    }
+    o->brief = situations || (!chosen && !lists);
+    return OK;
+}
+
 static int parse_compare(const struct cmd_args *args, struct compare_options *o, struct buf *error)
 {
     int err = parse_both(args, &o->run, error);
@@ -171,12 +196,7 @@ static int parse_compare(const struct cmd_args *args, struct compare_options *o,
     if (err == OK && cmd_given(args, "netns") && !o->run.real) {
         return cmd_wrong(error, "--netns needs real processes: add --real");
     }
-    o->named = args->cli.words_count > 0;
-    if (err == OK && o->named && cmd_given(args, "situations")) {
-        return cmd_wrong(error, "--situations chooses the scripts itself; leave out %.80s",
-                         args->cli.words[0]);
-    }
-    o->brief = cmd_given(args, "situations");
+    err = err != OK ? err : parse_scope(args, o, error);
     o->details = cmd_given(args, "details");
     o->classic = cmd_given(args, "classic");
     o->seed_set = cmd_given(args, "seed");
@@ -218,13 +238,6 @@ static void announce(const struct compare_options *o)
 {
     uint64_t runs = 0;
     double seconds = 0;
-    if (!o->named && !o->brief) {
-        (void) fprintf(stderr,
-                       "This runs all %u built-in fault scripts, which takes a long time.\n"
-                       "For a short comparison on one screen, press Ctrl-C and run:\n"
-                       "  %s compare --situations%s\n",
-                       o->scripts_count, cmd_program(), o->run.real ? " --real" : "");
-    }
     for (uint32_t i = 0; i < o->scripts_count; i++) {
         double length = (double) o->scripts[i].scenario.length_us / 1e6;
         uint32_t count = (o->engines_count - announce_skips(o, &o->scripts[i])) * o->run.trials;
@@ -232,9 +245,9 @@ static void announce(const struct compare_options *o)
         seconds += count * (length + REAL_START_S);
     }
     if (o->classic || (o->brief && !o->run.real)) {
-        const char *more = "`make compare` also takes REAL=1 (real processes), CLASSIC=1 "
-                           "(no extensions to the papers) and ALL=1 (more situations). "
-                           "For plots against a parameter, see docs/learn/series.md.";
+        const char *more = "Also try --real (real processes), --classic (no extensions to the "
+                           "papers) and --all (every script); with make, REAL=1, CLASSIC=1 and "
+                           "ALL=1. For plots against a parameter, see docs/learn/series.md.";
         table_paragraph(bytes_str(o->classic ? CLASSIC_TEXT : more), stderr, cmd_columns());
     }
     if (o->etcd != NULL) {
@@ -349,7 +362,7 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
     struct compare_script *scripts = NULL;
     uint32_t count = 0;
     int result = parse_compare(args, &options, error);
-    if (result == OK && cmd_given(args, "situations")) {
+    if (result == OK && options.brief) {
         const char *names[COMPARE_SCRIPTS_MAX];
         uint32_t wanted = situation_scripts(&options, names);
         result = library_load((char *const *) names, wanted, &scripts, &count, error);
@@ -390,12 +403,13 @@ const struct cmd cmd_compare = {
     .usage = "[--real] [SCRIPT...]",
     .description =
         "Runs fault scripts on every engine with the same seeds, clients, log and disks,\n"
-        "and checks each run. Prints the longest pause, the failed calls and the median\n"
-        "put of each script, and when to choose which engine. Also writes all measures\n"
-        "as HTML, JSON and CSV. SCRIPT is a file or a name from --list; by default, all\n"
-        "built-in scripts are run, and only a summary is printed. A script with a list,\n"
-        "such as `nodes {3,5,7}`, is a series: the page plots a point for each value.\n",
-    .notes = "  synod-sim compare --situations\n"
+        "and checks each run. Prints the longest pause, the failed calls and the latency\n"
+        "of each script, and when to choose which engine. Also writes all measures as\n"
+        "HTML, JSON and CSV. SCRIPT is a file or a name from --list. Without one, the\n"
+        "standard comparison runs, but --quiet and --no-output then need --situations or\n"
+        "--all. A script with a list, such as `nodes {3,5,7}`, is a series: the page\n"
+        "plots a point for each value.\n",
+    .notes = "  synod-sim compare\n"
              "  synod-sim compare isolate-leader --trials 200\n"
              "  synod-sim compare by-election-timeout\n"
              "  synod-sim compare --real crash-leader isolate-leader\n"

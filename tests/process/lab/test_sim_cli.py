@@ -3,7 +3,6 @@
 hangs, Ctrl-C, resuming, shrinking, pictures."""
 
 import contextlib
-import itertools
 import json
 import os
 import re
@@ -76,25 +75,37 @@ def test_without_a_command_a_newcomer_sees_a_few():
     result = sim()
     assert (result.returncode, result.stdout) == (USAGE, "")
     commands = re.findall(r"^  synod-sim (.*?)  ", result.stderr, re.M)
-    assert commands[0] == "compare --situations" and commands[-1] == "--help" and len(commands) <= 6, result.stderr
+    assert commands[0] == "compare" and commands[-1] == "--help" and len(commands) <= 6, result.stderr
 
 
 def test_help_leads_with_the_comparison():
     _, _, first_steps, comparison, *groups = sim("--help").stdout.split("\n\n")
-    assert first_steps.splitlines()[1].startswith("  synod-sim compare --situations")
+    assert first_steps.splitlines()[1].startswith("  synod-sim compare  ")
     assert comparison.splitlines()[1].startswith("  compare ")
     [tools] = [group for group in groups if group.startswith("For developers")]
     assert {"sweep", "shrink", "bench"} <= set(re.findall(r"^  (\w+)", tools, re.M))
 
 
-@pytest.mark.parametrize("words, advised", [([], True), (["--situations"], False), (["crash-leader"], False)])
-def test_only_a_bare_compare_names_the_short_comparison(words, advised):
-    command = [SIM, "compare", *words, "--no-output", "--jobs", "1", "--trials", "100"]
+def announced_runs(*words):
+    command = [SIM, "compare", *words, "-o", path("announced"), "--jobs", "1"]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as p:
-        said = "".join(itertools.takewhile(lambda line: not re.fullmatch(r"\d+ runs\n", line), p.stderr))
+        runs = next(int(line.split()[0]) for line in p.stderr if re.fullmatch(r"\d+ runs\n", line))
         p.send_signal(signal.SIGINT)
         p.communicate(timeout=300)
-    assert bool(re.search(r"(?s)all \d+ built-in fault scripts.* compare --situations\n", said)) == advised, said
+    return runs
+
+
+def test_a_bare_compare_is_the_standard_one():
+    scripts = sum(not line.startswith(" ") for line in sim("compare", "--list").stdout.splitlines())
+    assert announced_runs() == announced_runs("--situations") == 10 * 3 * 10
+    assert announced_runs("--all") == scripts * 3 * 20
+
+
+def test_a_compare_that_only_checks_must_say_how_much():
+    for flag in "-q", "--no-output":
+        expect(sim("compare", flag), USAGE, "^$", "--all for every built-in script, --situations for")
+    expect(sim("compare", "--all", "--situations"), USAGE, "^$", "contradict")
+    expect(sim("compare", "--all", "crash-leader"), USAGE, "^$", "--all chooses the scripts itself")
 
 
 def test_wrong_usage_is_one_line():
@@ -121,6 +132,12 @@ def test_wrong_usage_is_one_line():
     expect(sim("show", "raft:1", "--from", "soon"), USAGE, "^$", 'bad time "soon"')
     expect(sim("show", "raft:1", "--from", "2s", "--to", "1s"), USAGE, "^$", "not after")
     expect(sim("bench", "--length", "1ms"), USAGE, "^$", "--length 1ms")
+
+
+@pytest.mark.parametrize("engine, successor", [("raft", "leader of"), ("multipaxos", "leader of"), ("paxos", "takes over slot")])
+def test_a_diagram_under_load_has_the_fault_and_who_took_over(engine, successor):
+    file = write("busy.fault", "length 3500ms warm-up 1s\nclients 200 rate 900 sticky on\nmix put 1\nnetwork delay 5ms\nat 2s isolate leader\n")
+    expect(sim("show", file, "-e", engine, "--text"), GREEN, f"(?s)after a fault.*isolate.*{successor}")
 
 
 def test_what_contradicts_itself_is_refused():
