@@ -44,7 +44,8 @@
     X(INSTALL, "install") /* index, epoch: position of a snapshot; its write is asked for */       \
     X(RESTORED, "restored") /* index, hash = state hash: the snapshot is the state now */          \
     X(MARK, "mark")         /* index = enum mark, note = its name: a rare branch was taken */      \
-    X(READ_ASKED, "read_asked") /* ctx: the engine is asked for a read index */
+    X(READ_ASKED, "read_asked") /* ctx: the engine is asked for a read index */                    \
+    X(TAKE_OVER, "take_over")   /* index, last: Basic Paxos finishes slots that others left open */
 
 enum trace_kind {
 #define X(name, text) TRACE_##name,

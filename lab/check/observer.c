@@ -319,6 +319,7 @@ void observer_trace(struct observer *o, const struct trace_event *event)
     case TRACE_REPLY:
     case TRACE_FAULT:
     case TRACE_STOP:
+    case TRACE_TAKE_OVER:
         break;
     case TRACE_MARK:
         if (event->index == MARK_REPLICA_BATCH_PROPOSED_AGAIN) {

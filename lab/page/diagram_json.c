@@ -59,6 +59,7 @@ static const char *event_kind(const struct diagram_event *e)
     case TRACE_VOTE:
     case TRACE_PROMISE:
     case TRACE_BECAME_CANDIDATE:
+    case TRACE_TAKE_OVER:
         return "vote";
     case TRACE_FAULT:
         /* A clock that drifts from the first moment on is how the cluster begins, and no fault. */

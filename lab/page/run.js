@@ -40,7 +40,8 @@ var ARROWS = [["elect", "elections"], ["log", "the log"], ["answer", "answers"],
               ["refuse", "refusals"], ["ask", "forwarded, reads"]];
 var SPANS = [["leader", "leads"], ["down", "down"], ["paused", "paused"], ["disk", "disk hangs"]];
 var EVENTS = [["leader", "became leader"], ["fault", "fault"], ["start", "start"],
-              ["commit", "commit"], ["vote", "vote, promise"], ["durable", "write, then durable"]];
+              ["commit", "commit"], ["vote", "vote, promise, takeover"],
+              ["durable", "write, then durable"]];
 
 /* Letters and numbers: addPath(svg, "line", ["M", 0, 0, "H", 5]). */
 function addPath(parent, style, parts) {

@@ -100,6 +100,7 @@ static const char *sentence(const struct trace_event *e)
         [TRACE_CHOSEN] = "learns that $v is chosen for $s",
         [TRACE_DISPLACED] = "gives up $s, and tries another one for $v",
         [TRACE_GAP_FILLED] = "fills the gap in $s with a no-op",
+        [TRACE_TAKE_OVER] = "takes over $s",
         [TRACE_READ_READY] = "may answer a read once it has applied $s",
         [TRACE_STEP_DOWN] = "steps down: $n",
         [TRACE_DROP] = "ignores the $m of $f: $n",

@@ -123,6 +123,10 @@ void diagram_words(const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX])
     case TRACE_PROPOSE:
         say(&w, "proposes %s slot %" PRIu64, epoch, e->index);
         break;
+    case TRACE_TAKE_OVER:
+        say(&w, "takes over");
+        say_slots(&w, e->index, e->last);
+        break;
     case TRACE_DURABLE:
         say(&w, "durable");
         say_slots(&w, e->index, e->index == 0 ? 0 : e->last);
@@ -131,7 +135,12 @@ void diagram_words(const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX])
         say(&w, "call");
         break;
     case TRACE_REPLY:
-        say(&w, "%s", e->note == NULL ? "answer" : e->note);
+        if (e->engine == ENGINE_PAXOS && e->note != NULL &&
+            strcmp(e->note, err_name(ERR_NO_LEADER)) == 0) {
+            say(&w, "no quorum"); /* Basic Paxos uses the error that etcd's clients know. */
+        } else {
+            say(&w, "%s", e->note == NULL ? "answer" : e->note);
+        }
         break;
     case TRACE_STEP_DOWN:
         say(&w, "steps down%s%s", e->note == NULL ? "" : ": ", e->note == NULL ? "" : e->note);
