@@ -4,6 +4,9 @@
  * At a port with TLS, a connection is a stranger until its handshake has succeeded. Strangers are
  * limited in number, by address, in time, and in their share of each turn. One that is refused
  * stays until it closes, because a reset would destroy the alert that tells it why.
+ *
+ * After a reload of the TLS files, the certificates of all other connections are checked again.
+ * That also has a share of each turn, because thousands of checks would hold up the heartbeats.
  */
 #include "kv/server/client_port.h"
 
@@ -64,6 +67,7 @@ struct client_sockets {
     uint32_t probes_count; /* of connections, if probes_only; otherwise the port counts them */
     struct list strangers; /* the oldest first */
     uint32_t strangers_count;
+    struct list secured;   /* those past their handshake; the one checked longest ago first */
     uint64_t flood;        /* the address that crowds them, and whose handshakes fail; 0: none */
     uint64_t strangers_us; /* spent on them in this turn */
     uv_timer_t timer;      /* runs while there are any */
@@ -79,6 +83,8 @@ struct client {
     uv_shutdown_t shutdown;
     struct tls_channel *tls;   /* NULL: plain text */
     struct list_node stranger; /* linked while it is one */
+    struct list_node secured;  /* linked after its handshake */
+    uint64_t reloads;          /* of the TLS files, when its certificate was last checked */
     uint64_t accepted_ms;
     struct sockaddr_in6 address; /* or one of IPv4; all zero at a unix socket */
     size_t output;               /* bytes of the API's output that `write` has to bring away */
@@ -151,6 +157,9 @@ static void client_close(struct client *c)
     ASSERT(*count_of(c->clients) > 0);
     (*count_of(c->clients))--;
     stranger_leave(c);
+    if (list_node_linked(&c->secured)) {
+        list_remove(&c->secured);
+    }
     api_connection_release(&c->api);
     uv_close(&c->socket.handle, on_closed);
 }
@@ -287,6 +296,21 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
     *ret_buf = uv_buf_init((char *) c->clients->read_buffer, (unsigned) size);
 }
 
+/* Checks the certificate again if the TLS files have changed, and puts the client last among the
+ * secured ones. Returns false if the client has lost its access. */
+static bool client_recheck(struct client *c)
+{
+    struct server_tls *tls = c->clients->port->tls;
+    const uint64_t reloads = server_tls_reloads(tls);
+    if (reloads != c->reloads && server_tls_client_withdrawn(tls, c->tls)) {
+        client_blame(c, "its certificate is now revoked or no longer trusted");
+        return false;
+    }
+    c->reloads = reloads;
+    list_push_back(&c->clients->secured, &c->secured);
+    return true;
+}
+
 /* Turns *in into what the client says. False: that is its last word. */
 static bool client_decrypt(struct client *c, struct bytes *in)
 {
@@ -304,6 +328,10 @@ static bool client_decrypt(struct client *c, struct bytes *in)
             api_connection_certify(&c->api, tls_channel_name(c->tls));
         }
         c->api.maybe_browser = tls_channel_offers_http1(c->tls);
+        if (!client_recheck(c)) { /* The files have changed during its handshake. */
+            buf_clear(&clients->plain);
+            err = ERR_EOF;
+        }
     }
     clients->strangers_us += stranger ? server_now_us() - began_us : 0;
     *in = buf_bytes(&clients->plain);
@@ -554,6 +582,7 @@ static void client_accept(struct client_listener *l)
     ERR_IGNORE(uv_ip_name((const struct sockaddr *) &c->address, host, sizeof host)); /* or that */
     api_connection_locate(&c->api, address, host);
     (*count_of(clients))++;
+    c->reloads = server_tls_reloads(port->tls); /* first, so that it misses no reload */
     c->tls = l->address->tls ? server_tls_accept(port->tls) : NULL;
     if (c->tls != NULL) {
         stranger_join(c);
@@ -635,6 +664,7 @@ static struct client_sockets *sockets_new(struct client_port *port,
     ERR_IGNORE(uv_timer_init(port->context->loop, &clients->timer));
     clients->timer.data = clients;
     list_init(&clients->strangers);
+    list_init(&clients->secured);
     buf_init(&clients->plain, SIZE_MAX);
     clients->listening = true;
     return clients;
@@ -699,6 +729,35 @@ int client_port_start(struct client_port *port, struct server_context *context, 
     }
     int err = sockets_bind(port->sockets, error);
     return err != OK ? err : sockets_bind(port->probes, error);
+}
+
+/* Works like client_port_recheck. `clients` may be NULL. */
+static bool sockets_recheck(struct client_sockets *clients)
+{
+    if (clients == NULL || list_empty(&clients->secured)) {
+        return false;
+    }
+    const uint64_t reloads = server_tls_reloads(clients->port->tls);
+    const uint64_t end_us = server_now_us() + TURN_HANDSHAKES_US;
+    for (struct list_node *node; (node = list_first(&clients->secured)) != NULL;) {
+        struct client *c = list_entry(node, struct client, secured);
+        if (c->reloads >= reloads) {
+            return false;
+        }
+        list_remove(node);
+        if (!client_recheck(c)) {
+            client_close(c);
+        }
+        if (server_now_us() >= end_us) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool client_port_recheck(struct client_port *port)
+{
+    return sockets_recheck(port->sockets) || sockets_recheck(port->probes);
 }
 
 void client_port_flush_lone(struct client_port *port)

@@ -60,6 +60,10 @@ struct address_text client_address_text(const struct client_address *address);
 MUST_USE int client_port_start(struct client_port *port, struct server_context *context,
                                struct api *api, struct server_tls *tls, struct error *error);
 
+/* After a reload of the TLS files, closes the connections whose certificate is revoked or no longer
+ * trusted. Returns true if the next turn has to go on with that. */
+bool client_port_recheck(struct client_port *port);
+
 /* If only one connection has output, writes it. Watchers on others never delay the caller. */
 void client_port_flush_lone(struct client_port *port);
 void client_port_flush(struct client_port *port);    /* writes what this turn has produced */

@@ -1,11 +1,13 @@
 """A reload closes the connections whose certificate is revoked or no longer trusted, and only those."""
 
+import http.client
+import select
 from pathlib import Path
 
 import pytest
 
-from certificates import CA, LEAF, issue_all, revoke
-from synod_cluster import Cluster, wait_for
+from certificates import CA, LEAF, client_context, gets_in, issue_all, openssl, revoke
+from synod_cluster import PATIENCE, Cluster, wait_for
 
 pytestmark = pytest.mark.needs("openssl")
 
@@ -23,6 +25,63 @@ def prepare(c):
     issue_all(folder, CERTIFICATES)
     revoke(folder, "ca")
     return folder
+
+
+def ask(connection):
+    connection.request("GET", "/version")
+    response = connection.getresponse()
+    return response.read() and response.status
+
+
+def is_closed(connection):
+    return bool(select.select([connection.sock], [], [], 0)[0])
+
+
+def test_clients_lose_their_connections_with_their_certificates():
+    files = {"cert": "n1.crt", "key": "n1.key", "ca": "trusted.crt", "crl": "crl.pem", "client_certs": "optional"}
+    with Cluster(nodes=1, sections={"tls": files}) as c:
+        folder = prepare(c)
+        c[1].start()
+        wait_for(lambda: gets_in(folder, c[1].endpoint, "kept"), "the node")
+        clients = {}
+        # The node checks only some connections in each turn, so the revoked ones come after many.
+        for name, count in ("kept", 100), (None, 1), ("lost", 100), ("below", 1), ("of-old", 1):
+            context = client_context(folder, name)
+            clients[name] = [
+                http.client.HTTPSConnection(c[1].endpoint, timeout=PATIENCE, context=context) for _ in range(count)
+            ]
+            assert all(ask(connection) == 200 for connection in clients[name])
+
+        def only_these_are_closed(*names):
+            for name in names:
+                closed = clients.pop(name)
+                wait_for(lambda closed=closed: all(map(is_closed, closed)), f"the connections of {name} to close")
+            assert all(ask(connection) == 200 for rest in clients.values() for connection in rest)
+
+        openssl(folder, "x509 -in old.crt -key old.key -days 0 -out old.crt")
+        (folder / "trusted.crt").write_text((folder / "ca.crt").read_text() + (folder / "old.crt").read_text())
+        wait_for(lambda: not gets_in(folder, c[1].endpoint, "of-old"), "the expiry, which closes no connection")
+        revoke(folder, "ca", "lost", "middle")
+        only_these_are_closed("lost", "below")
+        (folder / "trusted.crt").write_text((folder / "ca.crt").read_text())
+        only_these_are_closed("of-old")
+        c[1].says("its certificate is now revoked or no longer trusted")
+
+
+def test_a_handshake_that_spans_the_reload_gets_no_answer():
+    files = {"cert": "n1.crt", "key": "n1.key", "ca": "ca.crt", "crl": "crl.pem"}
+    with Cluster(nodes=1, sections={"tls": files, "timing": {"handshake_timeout_ms": "60s"}}) as c:
+        folder = prepare(c)
+        c[1].start()
+        wait_for(lambda: gets_in(folder, c[1].endpoint, "lost"), "the node")
+        early = http.client.HTTPConnection(c[1].endpoint, timeout=PATIENCE)
+        early.connect()
+        assert gets_in(folder, c[1].endpoint, "lost")  # So the node has accepted the earlier one.
+        revoke(folder, "ca", "lost")
+        c[1].says("the TLS files have changed: new")
+        early.sock = client_context(folder, "lost").wrap_socket(early.sock)
+        with pytest.raises(OSError):
+            ask(early)
 
 
 def test_a_revoked_peer_is_disconnected_until_it_has_a_new_certificate():
