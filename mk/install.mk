@@ -15,7 +15,7 @@ DOC_EXTRAS = cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml clus
 
 # The playground comes along if it was built, and is brought up to date first.
 install: all install-library $(wildcard $(WASM)/modules.js)
-	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/bin' $(PROGRAMS)
+	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/bin' $(PROGRAMS) cluster-configs/synod-setup
 	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/lib/synod' $(SHIM)
 	$(if $(wildcard $(WASM)/modules.js),install -D -m 644 -t '$(DESTDIR)$(PREFIX)/lib/synod/wasm' $(WASM)/modules.js, \
 	  @echo 'install: synod-sim play can only write replays; for the playground, run make playground and install again')

@@ -194,8 +194,8 @@ def follow(run, page):
     """Runs the console blocks of a page. A block that starts with "# /PATH" is a file for the admin machine."""
     for kind, text in re.findall(r"^```(\w*)\n(.*?)^```", Path(ROOT, page).read_text(), re.M | re.S):
         if kind == "console":
-            # The put after a bootstrap may have to wait for the first election.
-            run(re.sub(r"cluster init .*\nyou\$ synod put", r"\g<0> --timeout 1m", text))
+            # The write after a bootstrap may have to wait for the first election.
+            run(re.sub(r"cluster init .*\nyou\$ synod user add", r"\g<0> --timeout 1m", text))
         elif text.startswith("# /"):
             run(f"you$ base64 -d <<<{base64.b64encode(text.encode()).decode()} >{text.split()[1]}\n")
 
