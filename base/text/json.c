@@ -124,11 +124,22 @@ static size_t utf8_length(struct bytes in)
     return forms[i].length;
 }
 
+/* Works like utf8_length, but takes a whole run of ASCII characters that need no escape as one. */
+static size_t run_length(struct bytes in)
+{
+    size_t i = 0;
+    while (i < in.size && in.data[i] >= 0x20 && in.data[i] < 0x7f && in.data[i] != '"' &&
+           in.data[i] != '\\') {
+        i++;
+    }
+    return i > 0 ? i : utf8_length(in);
+}
+
 bool json_is_utf8(struct bytes text)
 {
     size_t length = 1;
     for (size_t i = 0; i < text.size && length > 0; i += length) {
-        length = utf8_length(bytes_of(text.data + i, text.size - i));
+        length = run_length(bytes_of(text.data + i, text.size - i));
     }
     return length > 0;
 }
@@ -138,7 +149,7 @@ void json_text(struct json *j, const char *key, struct bytes text)
     begin(j, key);
     put(j, "\"", 1);
     for (size_t i = 0; i < text.size;) {
-        size_t length = utf8_length(bytes_of(text.data + i, text.size - i));
+        size_t length = run_length(bytes_of(text.data + i, text.size - i));
         uint8_t c = text.data[i];
         char escape[8];
         if (length == 0) {
