@@ -16,34 +16,38 @@ struct scan scan_begin(const struct state *state, int64_t up_to)
                          .compact_revision = state_compact_revision(state)};
 }
 
-/* Fields as protobuf encodes them, without a copy of the value. It leaves out what is zero. */
-static void hash_number(struct scan *s, uint8_t tag, uint64_t number)
+/* Writes a field as protobuf does, which leaves out what is zero. Returns the end. */
+static uint8_t *put_number(uint8_t *p, uint8_t tag, uint64_t number)
 {
-    uint8_t field[1 + ENC_VARINT_MAX] = {tag};
     if (number != 0) {
-        s->hash = crc32c(s->hash, field, 1 + enc_put_varint(field + 1, number));
+        *p++ = tag;
+        p += enc_put_varint(p, number);
     }
+    return p;
 }
 
-static void hash_bytes(struct scan *s, uint8_t tag, struct bytes data)
-{
-    hash_number(s, tag, data.size);
-    s->hash = crc32c_bytes(s->hash, data);
-}
-
+/* Key and value are hashed where they are, and the small fields between them in one piece. */
 static void hash_record(struct scan *s, struct revision revision, const struct row_record *record)
 {
-    uint8_t name[8 + 1 + 8 + 1] = {[8] = '_', [17] = 't'};
-    enc_put_be64(name, (uint64_t) revision.main);
-    enc_put_be64(name + 9, (uint64_t) revision.sub);
-    s->hash = crc32c(s->hash, name, record->tombstone ? sizeof name : sizeof name - 1);
-    hash_bytes(s, 1 << 3 | 2, record->key);
-    if (!record->tombstone) {
-        hash_number(s, 2 << 3, (uint64_t) record->create);
-        hash_number(s, 3 << 3, (uint64_t) revision.main);
-        hash_number(s, 4 << 3, (uint64_t) record->version);
-        hash_bytes(s, 5 << 3 | 2, record->value);
-        hash_number(s, 6 << 3, (uint64_t) record->lease);
+    enum { NAME_SIZE = 8 + 1 + 8, FIELD_MAX = 1 + ENC_VARINT_MAX };
+    uint8_t head[NAME_SIZE + 1 + FIELD_MAX] = {[8] = '_', [NAME_SIZE] = 't'};
+    enc_put_be64(head, (uint64_t) revision.main);
+    enc_put_be64(head + 9, (uint64_t) revision.sub);
+    uint8_t *p = head + NAME_SIZE + (record->tombstone ? 1 : 0);
+    p = put_number(p, 1 << 3 | 2, record->key.size);
+    s->hash = crc32c_bytes(crc32c(s->hash, head, (size_t) (p - head)), record->key);
+    if (record->tombstone) {
+        return;
+    }
+    uint8_t fields[4 * FIELD_MAX];
+    p = put_number(fields, 2 << 3, (uint64_t) record->create);
+    p = put_number(p, 3 << 3, (uint64_t) revision.main);
+    p = put_number(p, 4 << 3, (uint64_t) record->version);
+    p = put_number(p, 5 << 3 | 2, record->value.size);
+    s->hash = crc32c_bytes(crc32c(s->hash, fields, (size_t) (p - fields)), record->value);
+    if (record->lease != 0) {
+        p = put_number(fields, 6 << 3, (uint64_t) record->lease);
+        s->hash = crc32c(s->hash, fields, (size_t) (p - fields));
     }
 }
 
@@ -64,9 +68,13 @@ static int scan_record(struct scan *s, struct bytes key, struct bytes value)
 {
     struct revision revision;
     struct row_record record;
+    struct bytes rest;
     int err = row_record_key_parse(key, &revision);
     if (err == OK) {
-        err = row_record_check(revision, value, &record);
+        err = row_open(key, value, &rest);
+    }
+    if (err == OK) {
+        err = row_record_parse(value, &record);
     }
     if (err == OK && (s->up_to == 0 || revision.main <= s->up_to)) {
         hash_record(s, revision, &record);
@@ -77,7 +85,9 @@ static int scan_record(struct scan *s, struct bytes key, struct bytes value)
 int scan_row(struct scan *s, struct bytes key, struct bytes value)
 {
     struct bytes rest;
-    etcd_size_add(&s->etcd, key, value);
+    if (!s->hash_only) {
+        etcd_size_add(&s->etcd, key, value);
+    }
     switch (key.size == 0 ? 0 : key.data[0]) {
     case ROW_META:
         return scan_meta(s, value);

@@ -19,6 +19,7 @@ struct state;
 struct scan {
     int64_t up_to; /* the last revision in the hash; 0: the newest */
     uint32_t hash; /* equal on all nodes with one compact revision, if they have swept it */
+    bool hash_only; /* Nobody needs `etcd`, so it is not counted. */
     /* What the rows reflect; known after the first. */
     uint64_t applied;
     int64_t revision;

@@ -27,6 +27,7 @@ static void view_take(const struct view_table *t, struct view *v, const struct c
     v->index = state_applied(t->ctx->state) + (applier_entry_open(t->applier) ? 1 : 0);
     v->skims = call->kind == CALL_SNAPSHOT && call->revision == VIEW_SKIMS;
     v->scan = scan_begin(t->ctx->state, v->skims ? 0 : call->revision);
+    v->scan.hash_only = call->kind == CALL_HASH;
     v->bytes = v->bytes_read = 0;
 }
 
