@@ -187,7 +187,7 @@ static bool restore_chunk(struct node_spare *spare, const struct snapshot_job *j
         struct bytes value = reader_bytes(&r, reader_varint(&r));
         if (r.failed || key.size > sizeof spare->key ||
             bytes_compare(key, bytes_of(spare->key, spare->key_size)) <= 0 ||
-            state_restore_row(spare->machine, key, value) != OK) {
+            (!job->checked && state_restore_row(spare->machine, key, value) != OK)) {
             return false;
         }
         memcpy(spare->key, key.data, key.size);

@@ -18,6 +18,7 @@
 #include "kv/api/snapshot_head.h"
 #include "kv/disk/bolt/bolt_reader.h"
 #include "kv/offline/etcd/etcd_file.h"
+#include "kv/state/mvcc/key_table.h"
 #include "kv/state/rows.h"
 #include "kv/state/state.h"
 
@@ -65,6 +66,7 @@ struct pass {
     int number;        /* errno of a failed read */
     struct buf joined; /* bytes that lie in more than one piece */
     EVP_MD_CTX *digest;
+    bool repeats;   /* The file has been checked, so its CRC is enough to notice a change. */
     bool takes_crc; /* the file may end in `crc` instead */
     uint32_t crc;
     uint64_t summed; /* so many bytes of the file count for the checksum */
@@ -78,6 +80,7 @@ static struct pass pass_begin(const struct snapshot_file *f, struct snapshot_rea
     struct pass p = {.reader = reader,
                      .piece = xmalloc(SNAPSHOT_FILE_PIECE),
                      .digest = EVP_MD_CTX_new(),
+                     .repeats = f->checked,
                      .summed = BLOCK + f->rows_size + padding(f),
                      .progress = {.sink = f->progress, .activity = activity, .total = f->size}};
     buf_init(&p.joined, ROW_SIZE_MAX);
@@ -108,9 +111,9 @@ static bool next_piece(struct pass *p)
     }
     p->rest = bytes_of(piece, (size_t) size);
     const size_t summed = u64_min(p->rest.size, p->summed - u64_min(p->summed, p->offset));
-    int done = EVP_DigestUpdate(p->digest, piece, summed);
+    int done = EVP_DigestUpdate(p->digest, piece, p->repeats ? 0 : summed);
     ASSERT(done == 1);
-    p->crc = p->takes_crc ? crc32c(p->crc, piece, summed) : 0;
+    p->crc = crc32c(p->crc, piece, summed);
     p->offset += p->rest.size;
     progress_add(&p->progress, p->rest.size);
     return true;
@@ -202,6 +205,9 @@ static int pass_over_rows(struct pass *p, const struct snapshot_file *f, snapsho
         memcpy(found, taken.data + padding(f), SNAPSHOT_FILE_SUM_SIZE);
     }
     pass_end(p, ret_sum);
+    if (p->repeats && p->crc == f->crc) {
+        memcpy(ret_sum, f->sum, sizeof f->sum);
+    }
     enc_put_u32(crc, p->crc);
     sound = sound && (memcmp(found, ret_sum, sizeof found) == 0 ||
                       (p->takes_crc && memcmp(found, crc, sizeof found) == 0));
@@ -213,7 +219,7 @@ static int pass_over_rows(struct pass *p, const struct snapshot_file *f, snapsho
 }
 
 static int rows_of_stream(const struct snapshot_file *f, const char *activity, snapshot_row_fn *fn,
-                          void *ctx, struct error *error)
+                          void *ctx, uint32_t *ret_crc, struct error *error)
 {
     if (f->etcd != NULL) {
         return etcd_file_rows(f->etcd, activity, fn, ctx, error);
@@ -221,14 +227,16 @@ static int rows_of_stream(const struct snapshot_file *f, const char *activity, s
     uint8_t sum[SNAPSHOT_FILE_SUM_SIZE];
     struct pass p = pass_begin(f, (struct snapshot_reader){read_stream, f->stream}, activity);
     int err = pass_over_rows(&p, f, fn, ctx, sum, error);
+    *ret_crc = p.crc;
     return err == OK && memcmp(sum, f->sum, sizeof sum) != 0 ? damaged(f, WRONG_SUM, error) : err;
 }
 
 int snapshot_file_rows(const struct snapshot_file *f, snapshot_row_fn *fn, void *ctx,
                        struct error *error)
 {
+    uint32_t crc;
     return f->source.rows != NULL ? f->source.rows(f->source.self, fn, ctx, error)
-                                  : rows_of_stream(f, "restoring", fn, ctx, error);
+                                  : rows_of_stream(f, "restoring", fn, ctx, &crc, error);
 }
 
 /* ---- The head ---- */
@@ -370,12 +378,12 @@ int snapshot_file_check_as(struct snapshot_file f, struct snapshot_file *ret_fil
     if (err != OK) {
         return err;
     }
-    const struct state_options options = {.sessions_max = (uint32_t) f.sessions_max};
-    struct trial t = {.state = state_new(&options)};
-    err = rows_of_stream(&f, "checking", try_row, &t, error);
+    struct trial t = {.state = state_new_for_check((uint32_t) f.sessions_max)};
+    err = rows_of_stream(&f, "checking", try_row, &t, &f.crc, error);
     err = err != OK ? err : judge(&f, &t, error);
     if (err == OK) {
         f.keys = state_keys(t.state);
+        f.checked = true;
         *ret_file = f;
     } else {
         snapshot_file_release(&f);
@@ -399,8 +407,7 @@ int snapshot_file_follow(struct snapshot_reader reader, uint64_t size,
     if (err != OK) {
         return err;
     }
-    const struct state_options options = {.sessions_max = (uint32_t) f.sessions_max};
-    struct trial t = {.state = state_new(&options)};
+    struct trial t = {.state = state_new_for_check((uint32_t) f.sessions_max)};
     struct pass p = pass_begin(&f, reader, "checking");
     p.takes_crc = true;
     err = pass_over_rows(&p, &f, try_row, &t, f.sum, NULL);

@@ -38,6 +38,8 @@ struct snapshot_file {
     uint64_t size;
     uint8_t sum[SNAPSHOT_FILE_SUM_SIZE]; /* SHA-256 of all before it */
     uint64_t keys;
+    bool checked; /* snapshot_file_check has passed the file, */
+    uint32_t crc; /* and has found this CRC of the bytes that the SHA-256 covers. */
     struct progress_sink progress; /* of each pass over the rows */
     struct etcd_file *etcd;        /* owned; NULL unless the file has etcd's format */
     struct snapshot_source source; /* owned; all zero unless it stands in for `stream` */
@@ -58,7 +60,7 @@ struct snapshot_file {
 
 /*
  * Reads the whole stream from its beginning, and checks it as a node checks its state at a start.
- * So it needs the memory of the index of keys. `error` gets one line.
+ * So it needs memory for each of the keys. `error` gets one line.
  * Errors: ERR_MALFORMED (not a snapshot), ERR_VERSION (of a newer one), ERR_CORRUPT (cut or
  * damaged), ERR_IO, and those of etcd_file_open.
  */

@@ -50,6 +50,7 @@ struct snapshot_job {
     uint64_t bytes;     /* SCAN, as the next one */
     struct scan scan;
     bool skims;          /* SCAN leaves the records out; READ checks them instead */
+    bool checked;        /* The rows of a WRITE are known to be valid, so `state` stays empty. */
     struct value *chunk; /* one reference; the worker only borrows that of a WRITE */
     bool last;
     struct state *state;      /* owned: restored from all chunks */

@@ -8,6 +8,7 @@
 #include "kv/state/auth/auth.h"
 #include "kv/state/lease/lease.h"
 #include "kv/state/mvcc/history.h"
+#include "kv/state/mvcc/key_table.h"
 #include "kv/state/rows.h"
 #include "kv/state/session/session.h"
 #include "kv/state/timeline.h"
@@ -224,18 +225,27 @@ struct store *damaged_state_rows(struct fuzz_input *in)
     return damaged_rows(sound, in, seal_state_row);
 }
 
-int damaged_state_restore(struct store *rows, struct state **ret_state)
+static int restore_rows(struct store *rows, struct state *s)
 {
     struct store_iter *it = NULL;
     int err = OK;
-    *ret_state = state_new(&state_options);
     ASSERT(store_iter_new(rows, &it) == OK);
     for (store_iter_seek(it, bytes_str("")); err == OK && store_iter_valid(it);
          store_iter_next(it)) {
-        err = state_restore_row(*ret_state, store_iter_key(it), store_iter_value(it));
+        err = state_restore_row(s, store_iter_key(it), store_iter_value(it));
     }
     store_iter_free(it);
-    return err == OK ? state_restore_done(*ret_state) : err;
+    return err == OK ? state_restore_done(s) : err;
+}
+
+int damaged_state_restore(struct store *rows, struct state **ret_state)
+{
+    struct state *check = state_new_for_check(state_options.sessions_max);
+    *ret_state = state_new(&state_options);
+    const int err = restore_rows(rows, *ret_state);
+    ASSERT(restore_rows(rows, check) == err);
+    state_free(check);
+    return err;
 }
 
 void damaged_state_use(struct state *s, struct store *rows)

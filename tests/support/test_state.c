@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "kv/disk/store.h"
 #include "kv/state/footprint.h"
+#include "kv/state/mvcc/key_table.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/api_text.h"
@@ -189,15 +190,25 @@ void settle(void)
     }
 }
 
-int restore(struct state **ret_s)
+static int restore_rows(struct state *s)
 {
-    struct state *s = state_new(&test.options);
     int err = OK;
-    footprint_expect_rows(s, test.expected_bytes);
     for (uint32_t i = 0; i < test.rows_count && err == OK; i++) {
         err = state_restore_row(s, test.rows[i].key, test.rows[i].value);
     }
-    err = err == OK ? state_restore_done(s) : err;
+    return err == OK ? state_restore_done(s) : err;
+}
+
+/* The check of a backup has to judge all rows as a start does. */
+int restore(struct state **ret_s)
+{
+    struct state *s = state_new(&test.options);
+    struct state *check = state_new_for_check(test.options.sessions_max);
+    footprint_expect_rows(s, test.expected_bytes);
+    const int err = restore_rows(s);
+    ASSERT(restore_rows(check) == err);
+    ASSERT(state_keys(check) == state_keys(s));
+    state_free(check);
     if (err != OK) {
         state_free(s);
         return err;

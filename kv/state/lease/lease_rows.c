@@ -192,6 +192,9 @@ int leases_restore_done(struct state *s)
     if (leases_count(s) != t->restore_leases || t->journal_ids != t->restore_journal_ids) {
         return ERR_CORRUPT;
     }
+    if (s->mvcc->key_table != NULL) {
+        return key_table_leases_exist(s) ? OK : ERR_CORRUPT;
+    }
     struct lease **all = xcalloc(t->restore_leases, sizeof *all);
     size_t count = 0;
     LIST_FOR_EACH(&t->all, node) {

@@ -57,6 +57,7 @@ static void mvcc_close(struct state *s)
     mvcc_provided_clear(m);
     read_ahead_clear(&m->ahead);
     index_free(m->index);
+    key_table_free(m->key_table);
     records_release(&m->records);
     buf_release(&m->path);
     buf_release(&m->guards.cursor);
@@ -85,6 +86,9 @@ uint64_t state_index_memory(const struct state *s)
 
 uint64_t state_keys(const struct state *s)
 {
+    if (s->mvcc->key_table != NULL) {
+        return key_table_live(s->mvcc->key_table);
+    }
     return s->mvcc->hiding ? s->mvcc->keys_before : index_live(s->mvcc->index);
 }
 
@@ -434,7 +438,11 @@ int state_restore_head(struct state *s, struct bytes key, struct bytes head, uin
     }
     struct index_state state = {revision, record.create, record.version, record.lease,
                                 (uint32_t) key.size + size};
-    index_restore(m->index, record.key, &state, &old);
+    if (m->key_table != NULL) {
+        key_table_restore(m->key_table, record.key, &state, &old);
+    } else {
+        index_restore(m->index, record.key, &state, &old);
+    }
     mvcc_history_add(m, revision);
     m->rows_count++;
     m->rows_bytes += state.weight;

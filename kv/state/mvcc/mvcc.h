@@ -10,6 +10,7 @@
  *     mvcc_compact.c  compaction and the sweep behind it
  *     mvcc_history.c  the changes by revision, for watchers
  *     index*.c        keys and revisions, in memory
+ *     key_table.c     keys of a state that only checks its rows
  *     read_ahead.c    rows that the next requests will want
  *     records.c       rows in memory, by revision
  */
@@ -17,6 +18,7 @@
 #define SYNOD_KV_STATE_MVCC_MVCC_H
 
 #include "kv/index/index.h"
+#include "kv/state/mvcc/key_table.h"
 #include "kv/state/mvcc/read_ahead.h"
 #include "kv/state/mvcc/records.h"
 #include "kv/state/state_internal.h"
@@ -130,6 +132,7 @@ struct mvcc {
     int64_t restore_next;   /* the next revision above `compact`; none may lack */
     uint64_t restore_bytes; /* see footprint_expect_rows; 0: the rows are not kept */
     uint64_t restore_leased; /* how many of the keys restored so far have a lease */
+    struct key_table *key_table; /* Unless this is NULL, it gets the keys instead of the index. */
 
     struct read_ahead ahead;
 };

@@ -90,3 +90,25 @@ TEST(test_snapshot_sink_writes_any_file_and_passes_only_a_sound_one)
     file[0] ^= 1; /* now the check ends at once, as with a file of etcd */
     assert_false(passes());
 }
+
+static int ignore_row(void *ctx, struct bytes key, struct bytes value)
+{
+    (void) ctx;
+    (void) key;
+    (void) value;
+    return OK;
+}
+
+/* A restore relies on this, because it does not check the rows again. */
+TEST(test_snapshot_file_that_changes_after_its_check_gives_no_rows)
+{
+    FILE *stream = fmemopen(file, file_size, "r");
+    struct snapshot_file checked;
+    assert_ok(snapshot_file_check(stream, "f", (struct progress_sink) {0}, &checked, NULL));
+    assert_int_equal(checked.keys, KEYS);
+    assert_ok(snapshot_file_rows(&checked, ignore_row, NULL, NULL));
+    file[file_size / 2 + VALUE_SIZE / 2] ^= 1;
+    assert_int_equal(snapshot_file_rows(&checked, ignore_row, NULL, NULL), ERR_CORRUPT);
+    snapshot_file_release(&checked);
+    (void) fclose(stream);
+}
