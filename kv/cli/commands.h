@@ -8,7 +8,8 @@
 
 /* clang-format off */
 #define CLI_COMMANDS(X) \
-    X(put) X(get) X(ls) X(del) X(revert) X(txn) X(watch) X(export) X(import) X(compact) \
+    X(put) X(get) X(ls) X(del) X(history) X(undo) X(revert) X(txn) X(watch) X(export) \
+    X(import) X(compact) \
     X(lease_grant) X(lease_revoke) X(lease_ttl) X(lease_list) X(lease_keep_alive) X(lock) \
     X(elect) \
     X(cluster_up) X(cluster_down) X(cluster_status) X(cluster_start) X(cluster_stop) \

@@ -296,6 +296,9 @@ static void print_text(const struct query *q, uint64_t end)
                                        c->name, c->log->last));
         }
     }
+    if (cli->columns > 0) {
+        cli_advise(cli, "Slots are not revisions; 'synod history KEY' lists those.");
+    }
 }
 
 /* The command fails if no member shows its log. A member that has refused knows best why. */
@@ -363,7 +366,7 @@ const struct cli_command cli_log = {
         "Asks each member for its copy of the replicated log, so it needs no quorum. While auth\n"
         "is on, it needs root. The exit code is 0 if any member shows its log, unless the\n"
         "endpoints belong to different clusters. For the messages that the nodes print, see\n"
-        "'synod cluster logs'.\n\n"
+        "'synod cluster logs'. Slots are not revisions; 'synod history' lists those.\n\n"
         "A cell has the term (t2) or ballot (b5.3 is round 5 of node 3), and the slot's first\n"
         "command; +4 counts the others. Terms and rounds start again after each 'config' entry.\n"
         "Under Basic Paxos, a node that restarts skips up to 1,024 rounds, so that it never\n"

@@ -1,16 +1,34 @@
 /* delete_parts.c - see delete_parts.h. */
 #include "kv/cli/keys/delete_parts.h"
 
+#include <unistd.h>
+
 #include "kv/cli/keys/pager.h"
 #include "kv/cli/one_cluster.h"
 #include "proto/pb.h"
 #include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 
+void delete_note_revisions(struct cli *cli, const Api__DeleteRangeResponse *del, int64_t first)
+{
+    if (del->deleted <= 1 || del->header == NULL || cli->columns == 0 || !isatty(STDERR_FILENO)) {
+        return;
+    }
+    const long long last = del->header->revision;
+    const char *revisions = cli_format(cli, "%lld", last);
+    if (first != 0 && first < last) {
+        revisions = cli_format(cli, "%lld-%lld", (long long) first, last);
+    }
+    cli_flush(cli);
+    cli_note("synod del: this was revision %s; if it was a mistake, see 'synod help undo'",
+             revisions);
+}
+
 /* Deletes the keys of a page, in smaller parts if the cluster refuses, and adds them to `total`.
  * Returns whether it has succeeded; otherwise `ret_failure` says why not. */
 static bool delete_page(struct cli *cli, struct pager *pager, const Api__RangeResponse *page,
-                        Api__DeleteRangeResponse *total, struct client_result *ret_failure)
+                        Api__DeleteRangeResponse *total, int64_t *first_revision,
+                        struct client_result *ret_failure)
 {
     const struct client_request call = {.path = CLIENT_DELETE,
                                         .write = true,
@@ -34,6 +52,9 @@ static bool delete_page(struct cli *cli, struct pager *pager, const Api__RangeRe
             return false;
         }
         if (answer != NULL) {
+            if (total->deleted == 0 && answer->header != NULL) {
+                *first_revision = answer->header->revision;
+            }
             total->header = answer->header;
             total->deleted += answer->deleted;
             first += count;
@@ -53,6 +74,7 @@ int delete_in_parts(struct cli *cli, const Api__DeleteRangeRequest *whole)
     Api__DeleteRangeResponse total = API__DELETE_RANGE_RESPONSE__INIT;
     Api__RangeRequest range = API__RANGE_REQUEST__INIT;
     struct pager pager;
+    int64_t first_revision = 0;
     range.key = whole->key;
     range.range_end = whole->range_end;
     range.keys_only = true;
@@ -62,12 +84,13 @@ int delete_in_parts(struct cli *cli, const Api__DeleteRangeRequest *whole)
         struct client_result failure;
         range.revision = 0;
         const Api__RangeResponse *page = pager_next(&pager, cli, &failure);
-        if (page == NULL || !delete_page(cli, &pager, page, &total, &failure)) {
+        if (page == NULL || !delete_page(cli, &pager, page, &total, &first_revision, &failure)) {
             code = cli_fail_result(cli, &failure);
         }
     }
     if (code == CLI_OK) {
         cli_print_del(cli, &total);
+        delete_note_revisions(cli, &total, first_revision);
     } else if (total.deleted > 0) {
         cli_note("synod del: note: earlier parts have deleted %lld keys; run the command again for "
                  "the rest",

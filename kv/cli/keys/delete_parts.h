@@ -14,4 +14,9 @@ struct Api__DeleteRangeRequest;
 /* Prints the total like the result of one delete, and returns the exit code. */
 int delete_in_parts(struct cli *cli, const struct Api__DeleteRangeRequest *whole);
 
+/* Tells a person at a terminal which revision has deleted several keys. After a delete in parts,
+ * `first` is the revision of the first part; otherwise it is 0. */
+void delete_note_revisions(struct cli *cli, const struct Api__DeleteRangeResponse *del,
+                           int64_t first);
+
 #endif

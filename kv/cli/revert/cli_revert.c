@@ -6,82 +6,74 @@
 #include "base/mem.h"
 #include "kv/cli/archive/cli_archive.h"
 #include "kv/cli/cli_range.h"
+#include "kv/cli/revert/event_reader.h"
 #include "kv/cli/revert/revert_apply.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-enum { PREFIX, RANGE, ALL, REVISION, TIME, FROM, ARCHIVE_ID, DETACH, YES };
+enum { PREFIX, RANGE, ALL, REVISION, TIME, FROM, ARCHIVE_ID, OTHER_CLUSTER, DETACH, YES };
 
 static const struct cli_flag flags[] = {
-    [PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL},
+    [PREFIX] = REVERT_FLAG_PREFIX,
     [RANGE] = CLI_FLAG_RANGE,
     [ALL] = CLI_FLAG_ALL,
     [REVISION] = {"revision", 0, FLAG_NUMBER, "N", "go back to this revision", NULL},
     [TIME] = {"time", 0, FLAG_TEXT, "WHEN", "go back to this time; needs --from ARCHIVE", NULL},
     [FROM] = {"from", 0, FLAG_TEXT, "PATH", "read the old keys from this backup or archive", NULL},
     [ARCHIVE_ID] = CLI_ARCHIVE_ID_FLAG,
-    [DETACH] = {"detach", 0, FLAG_SWITCH, NULL,
-                "restore keys whose lease has ended, without a lease", NULL},
-    [YES] = {"yes", 0, FLAG_SWITCH, NULL, "write the changes instead of only showing them", NULL},
+    [OTHER_CLUSTER] = {"other-cluster", 0, FLAG_SWITCH, NULL,
+                       "accept a backup of another cluster, or from before a restore", NULL},
+    [DETACH] = REVERT_FLAG_DETACH,
+    [YES] = REVERT_FLAG_YES,
 };
 
-/* This read also shows early whether the user may read the range. */
-static int read_header(struct cli *cli, Api__RangeRequest range, Api__ResponseHeader *ret_header)
+/* A restore gives the same data a new cluster id, so only the user can tell that from a mistake. */
+static int check_origin(struct cli *cli, const char *path, const struct revert_request *request)
 {
-    struct ProtobufCMessage *answer = NULL;
-    range.count_only = true;
-    const struct cli_question question = {.path = CLIENT_RANGE,
-                                          .before_write = true,
-                                          .request = &range.base,
-                                          .answer = &api__range_response__descriptor};
-    const int code = cli_ask(cli, &question, &answer);
-    if (code == CLI_OK && ((Api__RangeResponse *) answer)->header != NULL) {
-        *ret_header = *((Api__RangeResponse *) answer)->header;
+    const uint64_t origin = past_moment(request->past).cluster;
+    if (origin == cli->cluster_id) {
+        return CLI_OK;
     }
-    return code;
-}
-
-/* This is no reason to refuse, because a restore gives the same data a new cluster id. */
-static void warn_of_origin(const char *path, struct past_moment from,
-                           const Api__ResponseHeader *header)
-{
-    if (from.cluster == 0) {
-        cli_note("synod revert: warning: %s does not name its cluster, so it may be from "
-                 "another one; keys that it lacks are deleted",
-                 path);
-    } else if (from.cluster != header->cluster_id) {
-        cli_note("synod revert: warning: %s is from another cluster (%016" PRIx64
-                 ", and this is %016" PRIx64
-                 "), or from before a restore; keys that it lacks are deleted",
-                 path, from.cluster, header->cluster_id);
+    const char *doubt = "does not name its cluster";
+    if (origin != 0) {
+        doubt = cli_format(cli,
+                           "is from another cluster (%016" PRIx64 ", and this is %016" PRIx64
+                           "), or from before a restore",
+                           origin, cli->cluster_id);
     }
+    if (!request->write) {
+        cli_note("synod revert: note: %s %s, so --yes needs --other-cluster", path, doubt);
+        return CLI_OK;
+    }
+    return cli_fail(cli, CLI_REFUSED,
+                    "nothing was changed: %s %s; to use it anyway, and delete the keys that it "
+                    "lacks, add --other-cluster",
+                    path, doubt);
 }
 
 /* A state from before the wanted time would delete the keys that were created in between. */
 static int check_time(struct cli *cli, struct archive_target target, const struct past *past,
-                      const Api__ResponseHeader *header)
+                      int64_t now)
 {
     const struct past_moment m = past_moment(past);
     const char *doubt = cli_time_doubt(cli, target, past);
-    const bool unchanged = m.bounds.to.revision == 0 && m.cluster == header->cluster_id &&
-                           m.revision == header->revision;
+    const bool unchanged =
+        m.bounds.to.revision == 0 && m.cluster == cli->cluster_id && m.revision == now;
     if (doubt == NULL || unchanged) {
         return CLI_OK;
     }
     return cli_fail(cli, CLI_LOCAL,
                     "nothing was changed: %s; the cluster is now at revision %" PRId64
                     "; give --revision instead of --time",
-                    doubt, header->revision);
+                    doubt, now);
 }
 
 static int run_revert(struct cli *cli, const struct cli_args *args)
 {
     const struct cli_value *v = args->values;
     Api__RangeRequest range = API__RANGE_REQUEST__INIT;
-    struct revert_request request = {.range = &range};
+    struct revert_request request = {.range = &range, .write = v[YES].set, .detach = v[DETACH].set};
     struct archive_target target = {0};
-    Api__ResponseHeader header = API__RESPONSE_HEADER__INIT;
-    struct record_file *plan = NULL;
     if (!v[FROM].set && (v[TIME].set || !v[REVISION].set)) {
         return cli_fail(cli, CLI_USAGE,
                         v[TIME].set ? "--time needs --from ARCHIVE; a cluster knows only revisions"
@@ -95,34 +87,25 @@ static int run_revert(struct cli *cli, const struct cli_args *args)
         code = cli_make_range(cli, args, v[PREFIX].set, false, &range.key, &range.range_end);
     }
     /* Opening an archive takes long, and a key that changes meanwhile must be left alone too. */
-    code = code != CLI_OK ? code : read_header(cli, range, &header);
-    request.now = header.revision;
-    cli->cluster_id = header.cluster_id;
+    if (code == CLI_OK) {
+        code =
+            event_reader_begin(cli, PB_BYTES(range.key), PB_BYTES(range.range_end), &request.now);
+    }
     if (code == CLI_OK && v[FROM].set) {
         code = cli_past_open(cli, v[FROM].text, target, &request.past);
     }
     if (request.past != NULL) {
-        warn_of_origin(v[FROM].text, past_moment(request.past), &header);
-        code = check_time(cli, target, request.past, &header);
+        code = check_time(cli, target, request.past, request.now);
     }
-    if (code == CLI_OK && record_file_new(cli_temporary_dir(cli), &plan, &cli->failure) != OK) {
-        code = cli_fail_error(cli, CLI_LOCAL);
+    if (code == CLI_OK && request.past != NULL && !v[OTHER_CLUSTER].set) {
+        code = check_origin(cli, v[FROM].text, &request);
     }
-    range.revision = request.past != NULL ? past_moment(request.past).revision : target.revision;
-    code = code != CLI_OK ? code : revert_plan_make(cli, &request, plan);
-    past_free(request.past);
     if (code == CLI_OK) {
-        struct deletions deletions;
-        deletions_init(&deletions, cli, PB_BYTES(range.key), PB_BYTES(range.range_end),
-                       request.now);
-        code = revert_apply(cli, plan, &deletions,
-                            (struct revert_options) {.revision = range.revision,
-                                                     .write = v[YES].set,
-                                                     .detach = v[DETACH].set,
-                                                     .one_key = range.range_end.len == 0});
-        deletions_release(&deletions);
+        range.revision =
+            request.past != NULL ? past_moment(request.past).revision : target.revision;
+        code = revert_apply(cli, &request);
     }
-    record_file_free(plan);
+    past_free(request.past);
     return code;
 }
 

@@ -8,29 +8,23 @@
 #define SYNOD_KV_CLI_REVERT_DELETIONS_H
 
 #include "base/map.h"
-#include "kv/cli/cli_internal.h"
+#include "kv/cli/revert/event_reader.h"
 
 struct deletions {
-    struct cli *cli;
-    struct bytes key; /* the range; borrowed */
-    struct bytes range_end;
-    int64_t revision;  /* all deletions up to this revision are known */
-    uint64_t call;     /* the watch, or 0 */
-    int32_t endpoint;  /* of the watch */
-    bool answered;     /* the watch takes progress requests */
+    struct event_reader reader;
     bool given_up;     /* later deletions stay unknown */
     struct map hashes; /* of the deleted keys after `passed` */
     struct buf passed; /* the last key that deletions_pass was asked about */
 };
 
-/* Deletions count if they come after `revision`. */
-void deletions_init(struct deletions *d, struct cli *cli, struct bytes key, struct bytes range_end,
-                    int64_t revision);
+/* Deletions count if they are in the reader's range, and come after its revision. */
+void deletions_init(struct deletions *d, struct event_reader reader);
 void deletions_release(struct deletions *d);
 
-/* Waits for every deletion that was acknowledged before this call. If that is impossible, it warns
- * once and gives up, because a revert that stops halfway may not find its old values again. */
-void deletions_catch_up(struct deletions *d);
+/* Waits for every deletion that was acknowledged before this call, and returns an exit code. If
+ * that is impossible, an exact reader fails. Any other warns once and gives up, because a revert
+ * that stops halfway may not find its old values again. */
+int deletions_catch_up(struct deletions *d);
 
 /* Returns whether the key is known to have been deleted. Ask in ascending order: later deletions up
  * to this key are ignored, so the revert's own take no memory. */

@@ -8,7 +8,10 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "base/text/text.h"
+#include "kv/cli/archive/cli_archive.h"
 #include "kv/cli/one_cluster.h"
+#include "kv/cli/revert/deletions.h"
+#include "kv/cli/revert/excerpt.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -16,10 +19,21 @@ enum {
     BATCH_STEPS_MAX = 100, /* by default, a transaction and one nested in it have 128 operations */
     BATCH_BYTES = 512 * 1024,
     ARENA_CHUNK = 64 * 1024,
-    NO_REVISION = -1, /* no key has it, so a step that has `seen` it writes nothing */
+    NO_REVISION = -1, /* no key has it, so a step that expects it writes nothing */
 };
 
-enum outcome { DONE, LEASE_KEPT, DETACHED, LEASE_ENDED, CHANGED, TOO_LARGE, DENIED, OUTCOMES };
+enum outcome {
+    DONE,
+    LEASE_KEPT,
+    DETACHED, /* These three write the key. */
+    RESTORED,
+    LEASE_ENDED,
+    CHANGED,
+    CHANGED_SINCE,
+    TOO_LARGE,
+    DENIED,
+    OUTCOMES
+};
 
 static const struct {
     const char *name; /* in JSON */
@@ -28,8 +42,10 @@ static const struct {
     [DONE] = {"reverted", ""},
     [LEASE_KEPT] = {"lease_kept", " with its current lease, because the old one has ended"},
     [DETACHED] = {"detached", " without its lease, which has ended"},
+    [RESTORED] = {"already_restored", ""},
     [LEASE_ENDED] = {"lease_ended", ": its lease has ended"},
     [CHANGED] = {"changed", ": it changed while this command ran"},
+    [CHANGED_SINCE] = {"changed_since", ": it has changed since"},
     [TOO_LARGE] = {"too_large", ": the value is too large for a transaction"},
     [DENIED] = {"denied", ": this user may not write it, or another key of its lease"},
 };
@@ -42,8 +58,8 @@ static const char *const actions[] = {
 
 struct applier {
     struct cli *cli;
-    struct revert_options options;
-    struct deletions *deletions;
+    const struct revert_request *request;
+    struct deletions deletions;
     struct revert_step batch[BATCH_STEPS_MAX];
     size_t count;
     size_t bytes;
@@ -65,21 +81,64 @@ struct guarded {
     Api__RequestOp op;
 };
 
+static void print_values(struct buf *out, const struct revert_step *s)
+{
+    switch (s->action) {
+    case REVERT_CREATE:
+        text_add(out, " = ");
+        excerpt_value(out, s->value);
+        break;
+    case REVERT_UPDATE:
+        text_add(out, ": ");
+        excerpt_change(out, s->replaced, s->value);
+        break;
+    case REVERT_DELETE:
+        text_add(out, ", now ");
+        excerpt_value(out, s->replaced);
+        break;
+    }
+    if (s->lease != 0 && !s->lease_ended) {
+        text_add(out, " with a lease");
+    } else if (s->lease == 0 && s->live_lease != 0) {
+        text_add(out, " without a lease");
+    }
+}
+
 static void report(struct applier *a, const struct revert_step *s, enum outcome outcome)
 {
     struct json *j = &a->json;
+    const bool writes = outcome <= DETACHED;
+    const bool shows_values = writes && !a->request->write;
     a->counts[outcome]++;
     if (a->cli->json) {
         json_begin_object(j, NULL);
         json_base64(j, "key", s->key);
         json_text(j, "action", bytes_str(actions[s->action]));
         json_text(j, "outcome", bytes_str(outcomes[outcome].name));
+        if (shows_values && s->action != REVERT_CREATE) {
+            json_base64(j, "current_value", s->replaced);
+        }
+        if (shows_values && s->action != REVERT_DELETE) {
+            json_base64(j, "value", s->value);
+        }
         json_end_object(j);
         return;
     }
-    cli_print(a->cli, "%-7s", outcome <= DETACHED ? actions[s->action] : "skip");
-    json_text(&(struct json) {.out = j->out}, NULL, s->key); /* a key must not steer the terminal */
-    cli_print(a->cli, "%s\n", outcomes[outcome].text);
+    if (outcome == RESTORED) {
+        return; /* The summary counts these. */
+    }
+    cli_print(a->cli, "%-7s", writes ? actions[s->action] : "skip");
+    excerpt_key(j->out, s->key);
+    if (shows_values) {
+        print_values(j->out, s);
+    }
+    cli_print(a->cli, "%s", outcomes[outcome].text);
+    if (outcome == CHANGED_SINCE && s->changed_at != 0) {
+        cli_print(a->cli, ", last in revision %" PRId64, s->changed_at);
+    } else if (outcome == CHANGED_SINCE) {
+        cli_print(a->cli, ", and was deleted");
+    }
+    cli_print(a->cli, "\n");
 }
 
 static enum outcome success_of(const struct revert_step *s)
@@ -92,7 +151,7 @@ static uint64_t successes(const struct applier *a)
     return a->counts[DONE] + a->counts[LEASE_KEPT] + a->counts[DETACHED];
 }
 
-static Api__RequestOp *guard(struct guarded *g, const struct revert_step *s)
+static Api__RequestOp *guard(struct guarded *g, const struct revert_step *s, bool write)
 {
     *g = (struct guarded) {API__COMPARE__INIT,     {&g->compare},
                            API__PUT_REQUEST__INIT, API__DELETE_RANGE_REQUEST__INIT,
@@ -101,12 +160,14 @@ static Api__RequestOp *guard(struct guarded *g, const struct revert_step *s)
     g->compare.key = g->put.key = g->del.key = PB_DATA(s->key);
     g->compare.target = API__COMPARE__COMPARE_TARGET__MOD;
     g->compare.target_union_case = API__COMPARE__TARGET_UNION_MOD_REVISION;
-    g->compare.mod_revision = s->seen;
+    g->compare.mod_revision = write ? s->seen : NO_REVISION;
     if (s->action == REVERT_DELETE) {
         g->write.request_case = API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
         g->write.request_delete_range = &g->del;
     } else {
-        g->put.value = PB_DATA(s->value);
+        if (write) {
+            g->put.value = PB_DATA(s->value);
+        }
         g->put.lease = s->lease_ended ? s->live_lease : s->lease;
         g->write.request_case = API__REQUEST_OP__REQUEST_REQUEST_PUT;
         g->write.request_put = &g->put;
@@ -131,14 +192,14 @@ static bool send_steps(struct applier *a, const struct revert_step *steps, size_
     Api__RequestOp *ops[BATCH_STEPS_MAX];
     Api__TxnRequest txn = API__TXN_REQUEST__INIT;
     for (size_t i = 0; i < count; i++) {
-        ops[i] = guard(&guarded[i], &steps[i]);
+        ops[i] = guard(&guarded[i], &steps[i], a->request->write);
     }
     txn.success = ops;
     txn.n_success = count;
     *ret_result = cli_try(a->cli, call, &txn.base);
     const Api__TxnResponse *answer = cli_decode(a->cli, ret_result, &api__txn_response__descriptor);
     const Api__ResponseHeader *header = answer == NULL ? NULL : answer->header;
-    if (!one_cluster_stays(a->cli, header, a->options.write, ret_result) || answer == NULL ||
+    if (!one_cluster_stays(a->cli, header, a->request->write, ret_result) || answer == NULL ||
         answer->n_responses != count) {
         return false;
     }
@@ -146,26 +207,33 @@ static bool send_steps(struct applier *a, const struct revert_step *steps, size_
         const Api__ResponseOp *r = answer->responses[i];
         const bool written = r->response_case == API__RESPONSE_OP__RESPONSE_RESPONSE_TXN &&
                              r->response_txn->succeeded;
-        report(a, &steps[i], written || !a->options.write ? success_of(&steps[i]) : CHANGED);
+        report(a, &steps[i], written || !a->request->write ? success_of(&steps[i]) : CHANGED);
     }
     return true;
 }
 
-/* A missing key looks unchanged to a transaction even if it was created and deleted meanwhile. */
-static void block_deleted_keys(struct applier *a)
+/* A missing key looks unchanged to a transaction even if it was created and deleted meanwhile. So
+ * this takes the keys out of the batch whose deletion the watch has shown. */
+static void skip_deleted_keys(struct applier *a)
 {
     bool creates = false;
     for (size_t i = 0; i < a->count; i++) {
         creates = creates || a->batch[i].action == REVERT_CREATE;
     }
-    if (creates) {
-        deletions_catch_up(a->deletions);
+    if (creates && a->code == CLI_OK) {
+        a->code = deletions_catch_up(&a->deletions);
     }
+    size_t kept = 0;
     for (size_t i = 0; i < a->count; i++) {
-        if (deletions_pass(a->deletions, a->batch[i].key)) {
-            a->batch[i].seen = NO_REVISION;
+        struct revert_step *s = &a->batch[i];
+        if (deletions_pass(&a->deletions, s->key)) {
+            s->changed_at = 0;
+            report(a, s, a->request->undone != 0 ? CHANGED_SINCE : CHANGED);
+        } else {
+            a->batch[kept++] = *s;
         }
     }
+    a->count = kept;
 }
 
 /* Reports the failure of these steps, and returns the exit code. */
@@ -179,10 +247,9 @@ static int fail(struct applier *a, const struct revert_step *steps, size_t count
         const struct bytes key = steps[0].key;
         text_add(error, "stopped after %" PRIu64 " keys, and the next %zu, from ", successes(a),
                  count);
-        json_text(&(struct json) {.out = error}, NULL,
-                  bytes_of(key.data, u64_min(key.size, KEY_SHOWN_MAX)));
+        excerpt_key(error, bytes_of(key.data, u64_min(key.size, KEY_SHOWN_MAX)));
         text_add(error, " on, may have been changed in another cluster: ");
-    } else if (a->options.write) {
+    } else if (a->request->write) {
         text_add(error,
                  "stopped after %" PRIu64 " keys; run it again for the rest: ", successes(a));
     }
@@ -193,10 +260,10 @@ static int fail(struct applier *a, const struct revert_step *steps, size_t count
  * out again in halves, until the step that is to blame stands alone. */
 static void write_batch(struct applier *a)
 {
-    size_t width = a->count;
-    if (a->options.write) {
-        block_deleted_keys(a);
+    if (a->request->write || a->request->undone != 0) {
+        skip_deleted_keys(a);
     }
+    size_t width = a->count;
     for (size_t at = 0; at < a->count && a->code == CLI_OK;) {
         struct revert_step *s = &a->batch[at];
         struct client_result result;
@@ -210,14 +277,14 @@ static void write_batch(struct applier *a)
                            result.cause == ERR_ANSWER_TOO_LARGE;
         const bool denied = result.cause == ERR_PERMISSION;
         const bool many = result.cause == ERR_TOO_MANY_OPS;
-        if (!a->options.write && result.cause == ERR_NO_SPACE_QUOTA) {
+        if (!a->request->write && result.cause == ERR_NO_SPACE_QUOTA) {
             for (; width > 0; width--, at++) { /* a full cluster still gets its preview */
                 report(a, &a->batch[at], success_of(&a->batch[at]));
             }
             width = a->count;
         } else if (width > 1 && (ended || large || denied || many)) {
             width /= 2;
-        } else if (ended && a->options.detach && !s->lease_ended) {
+        } else if (ended && a->request->detach && !s->lease_ended) {
             s->lease_ended = true;
         } else if (ended || large || denied) {
             report(a, s, ended ? LEASE_ENDED : large ? TOO_LARGE : DENIED);
@@ -242,13 +309,11 @@ static int take_step(void *ctx, struct bytes place, struct bytes row)
     if (a->code != CLI_OK) {
         return ERR_CLOSED;
     }
-    struct revert_step step = revert_step_of(arena_copy(&a->arena, row));
+    const struct revert_step step = revert_step_of(arena_copy(&a->arena, row));
     a->bytes += row.size;
-    if (!a->options.write) {
-        step.seen = NO_REVISION;
-        step.value = bytes_str("");
-    }
-    if (step.lease_ended && !a->options.detach) {
+    if (step.since != SINCE_UNTOUCHED) {
+        report(a, &step, step.since == SINCE_RESTORED ? RESTORED : CHANGED_SINCE);
+    } else if (step.lease_ended && !a->request->detach) {
         report(a, &step, LEASE_ENDED);
     } else {
         a->batch[a->count++] = step;
@@ -256,23 +321,35 @@ static int take_step(void *ctx, struct bytes place, struct bytes row)
     return OK;
 }
 
-static uint64_t failures(const struct applier *a)
+static uint64_t skips(const struct applier *a)
 {
-    return a->counts[CHANGED] + a->counts[TOO_LARGE] + a->counts[DENIED];
+    return a->counts[LEASE_ENDED] + a->counts[CHANGED] + a->counts[CHANGED_SINCE] +
+           a->counts[TOO_LARGE] + a->counts[DENIED];
 }
 
 static void print_summary(const struct applier *a)
 {
+    const struct revert_request *r = a->request;
     const uint64_t done = successes(a);
-    const uint64_t skipped = a->counts[LEASE_ENDED] + failures(a);
-    cli_print(a->cli, "%s %" PRIu64 " key%s to revision %" PRId64,
-              a->options.write ? "reverted" : "would revert", done, done == 1 ? "" : "s",
-              a->options.revision);
-    if (skipped > 0) {
-        cli_print(a->cli, ", and skip%s %" PRIu64, a->options.write ? "ped" : "", skipped);
+    const char *keys = cli_format(a->cli, "%" PRIu64 " key%s", done, done == 1 ? "" : "s");
+    const int64_t before = r->range->revision;
+    if (r->undone == 0) {
+        cli_print(a->cli, "%s %s to revision %" PRId64, r->write ? "reverted" : "would revert",
+                  keys, before);
+    } else {
+        const char *from =
+            before + 1 < r->undone ? cli_format(a->cli, "s %" PRId64 "-", before + 1) : " ";
+        cli_print(a->cli, "%s revision%s%" PRId64 " for %s", r->write ? "undid" : "would undo",
+                  from, r->undone, keys);
     }
-    cli_print(a->cli, "%s\n", a->options.write || done == 0 ? "" : "; add --yes to do it");
-    if (done + skipped == 0 && a->options.one_key) {
+    if (skips(a) > 0) {
+        cli_print(a->cli, ", and skip%s %" PRIu64, r->write ? "ped" : "", skips(a));
+    }
+    if (a->counts[RESTORED] > 0) {
+        cli_print(a->cli, "; %" PRIu64 " already had the old state", a->counts[RESTORED]);
+    }
+    cli_print(a->cli, "%s\n", r->write || done == 0 ? "" : "; add --yes to do it");
+    if (r->undone == 0 && done + skips(a) == 0 && r->range->range_end.len == 0) {
         cli_print(a->cli, "To revert all keys that begin with this one, add --prefix.\n");
     }
     if (a->counts[LEASE_ENDED] > 0) {
@@ -280,18 +357,36 @@ static void print_summary(const struct applier *a)
     }
 }
 
-int revert_apply(struct cli *cli, struct record_file *plan, struct deletions *deletions,
-                 struct revert_options options)
+static int exit_code(const struct applier *a)
 {
-    struct applier a = {.cli = cli,
-                        .options = options,
-                        .deletions = deletions,
-                        .json.out = &cli->out};
+    if (a->code != CLI_OK) {
+        return a->code;
+    }
+    if (a->counts[TOO_LARGE] + a->counts[DENIED] > 0) {
+        return CLI_REFUSED;
+    }
+    if (a->request->undone != 0) {
+        return skips(a) > 0 ? CLI_NOT_MET : CLI_OK;
+    }
+    return a->counts[CHANGED] > 0 ? CLI_REFUSED : CLI_OK;
+}
+
+static int apply_plan(struct cli *cli, const struct revert_request *request,
+                      struct record_file *plan)
+{
+    struct applier a = {.cli = cli, .request = request, .json.out = &cli->out};
+    const bool undo = request->undone != 0;
+    deletions_init(&a.deletions,
+                   (struct event_reader) {.cli = cli,
+                                          .key = PB_BYTES(request->range->key),
+                                          .range_end = PB_BYTES(request->range->range_end),
+                                          .revision = undo ? request->undone : request->now,
+                                          .exact = undo});
     arena_init(&a.arena, ARENA_CHUNK, BATCH_BYTES);
     if (cli->json) {
         json_begin_object(&a.json, NULL);
-        json_i64(&a.json, "revision", options.revision);
-        json_bool(&a.json, "written", options.write);
+        json_i64(&a.json, "revision", request->range->revision);
+        json_bool(&a.json, "written", request->write);
         json_begin_array(&a.json, "keys");
     }
     if (record_file_rows(plan, take_step, &a, &cli->failure) != OK && a.code == CLI_OK) {
@@ -306,5 +401,20 @@ int revert_apply(struct cli *cli, struct record_file *plan, struct deletions *de
         print_summary(&a);
     }
     arena_release(&a.arena);
-    return a.code == CLI_OK && failures(&a) > 0 ? CLI_REFUSED : a.code;
+    deletions_release(&a.deletions);
+    return exit_code(&a);
+}
+
+int revert_apply(struct cli *cli, const struct revert_request *request)
+{
+    struct record_file *plan = NULL;
+    if (record_file_new(cli_temporary_dir(cli), &plan, &cli->failure) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    int code = revert_plan_make(cli, request, plan);
+    if (code == CLI_OK) {
+        code = apply_plan(cli, request, plan);
+    }
+    record_file_free(plan);
+    return code;
 }

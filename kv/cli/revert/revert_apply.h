@@ -1,5 +1,5 @@
 /*
- * revert_apply.h - carries out the plan of a revert, and prints what happens to each key.
+ * revert_apply.h - carries out a revert or an undo, and prints what happens to each key.
  *
  * The steps go out in batches, each of which is one revision. In a batch, each step is a nested
  * transaction that writes only if its key has not changed since the plan was made. A dry run sends
@@ -8,19 +8,17 @@
 #ifndef SYNOD_KV_CLI_REVERT_REVERT_APPLY_H
 #define SYNOD_KV_CLI_REVERT_REVERT_APPLY_H
 
-#include "kv/cli/revert/deletions.h"
 #include "kv/cli/revert/revert_plan.h"
 
-struct revert_options {
-    int64_t revision; /* the one that the plan goes back to */
-    bool write;       /* false only shows the plan */
-    bool detach;  /* a key whose lease has ended comes back, and keeps any lease that it has now */
-    bool one_key; /* the user has named a key, not a range */
-};
+#define REVERT_FLAG_PREFIX {"prefix", 0, FLAG_SWITCH, NULL, "all keys that start with KEY", NULL}
+#define REVERT_FLAG_DETACH                                                                         \
+    {"detach", 0, FLAG_SWITCH, NULL, "restore keys whose lease has ended, without a lease", NULL}
+#define REVERT_FLAG_YES                                                                            \
+    {"yes", 0, FLAG_SWITCH, NULL, "write the changes instead of only showing them", NULL}
 
-/* Returns an exit code. It is CLI_REFUSED if a key has changed meanwhile, or the cluster has
- * refused it. */
-int revert_apply(struct cli *cli, struct record_file *plan, struct deletions *deletions,
-                 struct revert_options options);
+/* Makes the plan, carries it out, and returns an exit code. That is CLI_REFUSED if the cluster has
+ * refused a key, or if a key has changed during a revert. If an undo has skipped a key for another
+ * reason, it is CLI_NOT_MET. */
+int revert_apply(struct cli *cli, const struct revert_request *request);
 
 #endif

@@ -22,7 +22,8 @@ struct planner {
     struct cli *cli;
     const struct revert_request *request;
     struct record_file *plan;
-    struct cursor now;
+    struct cursor now;  /* the keys to replace; for an undo, as its last revision left them */
+    struct cursor live; /* for an undo, the current keys */
     int64_t steps;
     int64_t lease; /* the lease that was looked up last */
     bool lease_ended;
@@ -30,43 +31,16 @@ struct planner {
     int code; /* the exit code of the first failure, which has been printed */
 };
 
-/* A row is this head, the key and the value. No other process reads it. */
-struct head {
-    int64_t action;
-    int64_t lease;
-    int64_t lease_ended;
-    int64_t seen;
-    int64_t live_lease;
-    size_t key_size;
-};
-
+/* A row is the step's struct, followed by the bytes that it points to. No other process reads it.
+ */
 struct revert_step revert_step_of(struct bytes row)
 {
-    struct head h;
-    memcpy(&h, row.data, sizeof h);
-    return (struct revert_step) {
-        .action = (enum revert_action) h.action,
-        .key = bytes_of(row.data + sizeof h, h.key_size),
-        .value = bytes_of(row.data + sizeof h + h.key_size, row.size - sizeof h - h.key_size),
-        .lease = h.lease,
-        .lease_ended = h.lease_ended != 0,
-        .seen = h.seen,
-        .live_lease = h.live_lease,
-    };
-}
-
-static void add(struct planner *p, struct revert_step s)
-{
-    const struct head h = {s.action, s.lease, s.lease_ended, s.seen, s.live_lease, s.key.size};
-    buf_clear(&p->row);
-    ERR_IGNORE(buf_append(&p->row, &h, sizeof h)); /* the buffer has no limit */
-    ERR_IGNORE(buf_append(&p->row, s.key.data, s.key.size));
-    ERR_IGNORE(buf_append(&p->row, s.value.data, s.value.size));
-    const struct revision place = {.main = ++p->steps};
-    if (p->code == CLI_OK &&
-        record_file_add(p->plan, place, buf_bytes(&p->row), &p->cli->failure) != OK) {
-        p->code = cli_fail_error(p->cli, CLI_LOCAL);
-    }
+    struct revert_step s;
+    memcpy(&s, row.data, sizeof s);
+    s.key.data = row.data + sizeof s;
+    s.value.data = s.key.data + s.key.size;
+    s.replaced.data = s.value.data + s.value.size;
+    return s;
 }
 
 static int fail_read(struct planner *p, const struct cursor *c, const struct client_result *result)
@@ -76,8 +50,9 @@ static int fail_read(struct planner *p, const struct cursor *c, const struct cli
         return cli_fail(p->cli, CLI_REFUSED,
                         "revision %" PRId64 " has been compacted, and nothing was changed; %s",
                         revision,
-                        c == &p->now ? "run the command again"
-                                     : "read it --from a backup or an archive");
+                        revision == p->request->now
+                            ? "run the command again"
+                            : "'synod revert' can read it --from a backup or an archive");
     }
     if (result->cause == ERR_FUTURE_REVISION) {
         return cli_fail(p->cli, CLI_REFUSED,
@@ -126,6 +101,48 @@ static bool has_ended(struct planner *p, int64_t lease)
     return lease != 0 && p->lease_ended;
 }
 
+/* Looks up what has become of the step's key since the revisions that are undone. A key that is
+ * still missing may have been created and deleted again, which revert_apply finds out. */
+static void look_since(struct planner *p, struct revert_step *s)
+{
+    const Api__KeyValue *kv;
+    while ((kv = peek(p, &p->live)) != NULL && bytes_compare(PB_BYTES(kv->key), s->key) < 0) {
+        p->live.at++;
+    }
+    bool restored = s->action == REVERT_DELETE;
+    if (kv != NULL && bytes_equal(PB_BYTES(kv->key), s->key)) {
+        const bool old_lease = kv->lease == s->lease || s->lease_ended;
+        restored =
+            s->action != REVERT_DELETE && old_lease && bytes_equal(PB_BYTES(kv->value), s->value);
+        s->changed_at = kv->mod_revision;
+    }
+    if (restored) {
+        s->since = SINCE_RESTORED;
+    } else if (s->changed_at != s->seen) {
+        s->since = SINCE_CHANGED;
+    }
+}
+
+static void add(struct planner *p, struct revert_step s)
+{
+    if (p->request->undone != 0) {
+        look_since(p, &s);
+    }
+    if (p->request->write) {
+        s.replaced.size = 0;
+    }
+    buf_clear(&p->row);
+    ERR_IGNORE(buf_append(&p->row, &s, sizeof s)); /* the buffer has no limit */
+    ERR_IGNORE(buf_append_bytes(&p->row, s.key));
+    ERR_IGNORE(buf_append_bytes(&p->row, s.value));
+    ERR_IGNORE(buf_append_bytes(&p->row, s.replaced));
+    const struct revision place = {.main = ++p->steps};
+    if (p->code == CLI_OK &&
+        record_file_add(p->plan, place, buf_bytes(&p->row), &p->cli->failure) != OK) {
+        p->code = cli_fail_error(p->cli, CLI_LOCAL);
+    }
+}
+
 /* Plans to delete the current keys below `limit`, or all that are left if it is NULL. */
 static void delete_before(struct planner *p, const struct bytes *limit)
 {
@@ -135,6 +152,7 @@ static void delete_before(struct planner *p, const struct bytes *limit)
         }
         add(p, (struct revert_step) {.action = REVERT_DELETE,
                                      .key = PB_BYTES(kv->key),
+                                     .replaced = PB_BYTES(kv->value),
                                      .seen = kv->mod_revision});
     }
 }
@@ -143,7 +161,7 @@ static void delete_before(struct planner *p, const struct bytes *limit)
 static int take_old_key(void *ctx, const struct row_record *old, int64_t mod_revision)
 {
     struct planner *p = ctx;
-    struct revert_step step = {REVERT_CREATE, old->key, old->value, old->lease, false, 0, 0};
+    struct revert_step step = {REVERT_CREATE, old->key, old->value, .lease = old->lease};
     (void) mod_revision;
     delete_before(p, &old->key);
     const Api__KeyValue *kv = peek(p, &p->now);
@@ -151,6 +169,7 @@ static int take_old_key(void *ctx, const struct row_record *old, int64_t mod_rev
     const bool same_value = exists && bytes_equal(PB_BYTES(kv->value), old->value);
     if (exists) {
         step.action = REVERT_UPDATE;
+        step.replaced = PB_BYTES(kv->value);
         step.seen = kv->mod_revision;
         step.live_lease = kv->lease;
         p->now.at++;
@@ -184,9 +203,12 @@ int revert_plan_make(struct cli *cli, const struct revert_request *request,
 {
     struct planner p = {.cli = cli, .request = request, .plan = plan};
     Api__RangeRequest now = *request->range;
-    now.revision = request->now;
-    buf_init(&p.row, SIZE_MAX); /* holds one key and value, which are in memory already */
+    Api__RangeRequest live = *request->range;
+    now.revision = request->undone != 0 ? request->undone : request->now;
+    live.revision = request->now;
+    buf_init(&p.row, SIZE_MAX); /* holds one key and its values, which are in memory already */
     pager_init(&p.now.pager, &now);
+    pager_init(&p.live.pager, &live);
     if (request->past == NULL) {
         walk_history(&p);
     } else if (past_keys(request->past, PB_BYTES(request->range->key),
@@ -196,6 +218,7 @@ int revert_plan_make(struct cli *cli, const struct revert_request *request,
         p.code = cli_fail_error(cli, CLI_LOCAL);
     }
     delete_before(&p, NULL);
+    pager_release(&p.live.pager);
     pager_release(&p.now.pager);
     buf_release(&p.row);
     return p.code;

@@ -69,6 +69,9 @@ def test_random_histories_revert_to_any_revision(c):
         written = json.loads(
             do(c, "revert", prefix, "--prefix", "--all", "--revision", revision, "-w", "json", "--yes")
         )
+        for key in shown["keys"]:
+            assert key.pop("value", None) or key["action"] == "delete"
+            assert key.pop("current_value", None) or key["action"] == "create"
         assert written == shown | {"written": True}
         assert state(c)[1] == wanted
 
@@ -82,9 +85,10 @@ def test_watchers_see_a_small_revert_as_one_new_revision(c):
     c.put("c", "new")
     now = state(c)[0]
     lines = 'create "a"\nupdate "b\\u001b"\ndelete "c"\n'
+    preview = 'create "a" = "old"\nupdate "b\\u001b": "new" -> "old"\ndelete "c", now "new"\n'
     assert (
         do(c, "revert", "", "--prefix", "--all", "--revision", then)
-        == f"{lines}would revert 3 keys to revision {then}; add --yes to do it\n"
+        == f"{preview}would revert 3 keys to revision {then}; add --yes to do it\n"
     )
     assert (
         do(c, "revert", "--range", "a", "z", "--revision", then, "--yes")
@@ -129,12 +133,18 @@ def test_detach_leaves_a_key_its_live_lease(c):
     assert state(c)[1] == dict.fromkeys(["changed", "same"], ("old", int(live, 16)))
 
 
-def test_the_backup_of_another_cluster_draws_a_warning(c, tmp_path):
+def test_the_backup_of_another_cluster_needs_a_flag(c, tmp_path):
+    revert = "revert", "k", "--from", tmp_path / "backup"
     do(c, "snapshot", "save", tmp_path / "backup")
-    assert "warning" not in do(c, "revert", "k", "--from", tmp_path / "backup")
+    assert "cluster" not in do(c, *revert, "--yes")
     with Cluster(nodes=1) as other:
         other.start()
-        assert "is from another cluster" in do(other, "revert", "k", "--from", tmp_path / "backup")
+        other.put("k", "mine")
+        assert "is from another cluster" in do(other, *revert)
+        assert "add --other-cluster" in do(other, *revert, "--yes", code=REFUSED)
+        assert other.get("k") == "mine"
+        do(other, *revert, "--yes", "--other-cluster")
+        assert state(other)[1] == {}
 
 
 @pytest.mark.parametrize("before_call", [FIRST_PAGE, FIRST_WRITE])
@@ -226,7 +236,7 @@ def test_a_full_cluster_still_shows_the_plan(c):
     then = state(c)[0]
     do(c, "del", "k")
     assert curl(c[1], "maintenance/alarm", action="ACTIVATE", memberID=1, alarm="NOSPACE")["alarms"]
-    assert do(c, "revert", "k", "--revision", then).startswith('create "k"\nwould revert 1 key')
+    assert do(c, "revert", "k", "--revision", then).startswith('create "k" = "old"\nwould revert 1 key')
     assert "space exceeded" in do(c, "revert", "k", "--revision", then, "--yes", code=REFUSED)
 
 

@@ -172,6 +172,14 @@ def test_nodes_that_are_only_in_the_file_do_not_pass_for_members():
         assert not Path(local.dir, "n2").exists()
 
 
+def test_a_terminal_learns_the_revision_of_a_delete_and_that_slots_are_none(c):
+    for flags in [], ["--in-parts"]:
+        c.put("folder/a", "1")
+        last = json.loads(c.cli("put", "folder/b", "1", "-w", "json").stdout)["header"]["revision"]
+        assert f"this was revision {last + 1};" in at_terminal(c, "del", "--prefix", "folder/", *flags)
+    assert "Slots are not revisions" in at_terminal(c, "log")
+
+
 def test_a_flag_needs_its_whole_name(c):
     c.put("zz", "1")
     for line in "del z --pref", "del zz --time 5s", "del zz --time=5s", "put zz 2 --ignore-l":

@@ -1,0 +1,193 @@
+"""synod history and synod undo (docs/guide/backup.md)."""
+
+import base64
+import contextlib
+import json
+import random
+
+import pytest
+
+from commands import curl, intercept, relay, wait_refusal
+from lying_proxy import Proxy, changed
+from synod_cluster import NOT_MET, OK, PATIENCE, REFUSED, USAGE, Cluster, LocalCluster, synod
+
+
+@pytest.fixture
+def c():
+    with Cluster(nodes=1) as cluster:
+        cluster.start()
+        yield cluster
+
+
+def do(c, *words, code=OK, stdin=None):
+    done = synod(*words, "--endpoints", c[1].endpoint, stdin=stdin)
+    assert done.returncode == code, done
+    return (done.stdout + done.stderr).decode()
+
+
+def write(c, *lines):
+    """Runs the lines as one transaction, and returns its revision."""
+    return json.loads(do(c, "txn", "-w", "json", stdin="\n" + "\n".join(lines) + "\n\n\n"))["header"]["revision"]
+
+
+def state(c):
+    answer = json.loads(do(c, "get", "", "--prefix", "-w", "json"))
+    decoded = [[base64.b64decode(kv[part]).decode() for part in ("key", "value")] for kv in answer.get("kvs", [])]
+    return answer["header"]["revision"], dict(decoded)
+
+
+def test_a_deleted_folder_comes_back_and_a_later_write_stays(c):
+    for line in "put other 1", "put cfg/host a", "put cfg/port 80", "put cfg/port 8080", "del cfg/ --prefix":
+        write(c, line)
+    write(c, "put cfg/host b")
+    assert do(c, "history", "--prefix", "cfg/", "--limit", "3") == (
+        "(for earlier changes, raise --limit)\n"
+        '5       update "cfg/port" = "8080"\n'
+        '6       delete "cfg/host"\n'
+        '6       delete "cfg/port"\n'
+        '7       create "cfg/host" = "b"\n'
+    )
+    assert do(c, "undo", "6", code=NOT_MET) == (
+        'skip   "cfg/host": it has changed since, last in revision 7\n'
+        'create "cfg/port" = "8080"\n'
+        "would undo revision 6 for 1 key, and skip 1; add --yes to do it\n"
+    )
+    assert json.loads(do(c, "undo", "5-7", "cfg/host", "-w", "json"))["keys"] == [
+        {"key": "Y2ZnL2hvc3Q=", "action": "update", "outcome": "reverted", "current_value": "Yg==", "value": "YQ=="}
+    ]
+    assert state(c)[0] == 7
+    for _ in range(2):
+        do(c, "undo", "6", "--yes", code=NOT_MET)
+        assert state(c) == (8, {"other": "1", "cfg/host": "b", "cfg/port": "8080"})
+
+
+def test_undo_takes_back_exactly_the_keys_that_nobody_has_written_since(c):
+    chance, states, written = random.Random(1), {1: {}}, {}
+
+    def record(keys):
+        revision, now = state(c)
+        if revision not in states:
+            written[revision] = {key for key in keys if key in now or key in states[revision - 1]}
+            states[revision] = now
+
+    for turn in range(45):
+        keys = chance.sample("abcdefghijkl", 3)
+        write(c, *(f"del {key}" if chance.random() < 0.4 else f"put {key} {chance.randrange(2)}" for key in keys))
+        record(keys)
+        if turn < 5:
+            continue
+        now = max(states)
+        last = now - chance.randrange(4)
+        first = max(2, last - chance.randrange(3))
+        before, after = states[first - 1], states[last]
+        wrong = {key for key in {*before, *after} if after.get(key) != before.get(key) != states[now].get(key)}
+        skipped = {key for key in wrong for revision in range(last + 1, now + 1) if key in written[revision]}
+        said = do(c, "undo", f"{first}-{last}", "--yes", code=NOT_MET if skipped else OK)
+        assert {line[8] for line in said.splitlines() if line.startswith("skip")} == skipped
+        expected = states[now] | {key: before.get(key) for key in wrong - skipped}
+        assert state(c)[1] == {key: value for key, value in expected.items() if value}
+        record(wrong - skipped)
+
+
+def test_a_large_undo_that_is_interrupted_ends_with_a_second_run(c):
+    for part in range(3):
+        write(c, *(f"put k{part}{n:02} old" for n in range(100)))
+    old = state(c)[1]
+    revision = write(c, "del k --prefix")
+    assert do(c, "history", "k", "--prefix").endswith(f'{revision:<7} delete 300 keys, from "k000" to "k299"\n')
+
+    def alarm(action):
+        curl(c[1], "maintenance/alarm", action=action, memberID=1, alarm="NOSPACE")
+
+    with intercept(lambda at: synod("undo", revision, "--yes", "--endpoints", at)) as (client, future):
+        relay(client, c[1], b"k150\x12\x03old", before=lambda: alarm("ACTIVATE"))
+        first = future.result(PATIENCE)
+    alarm("DEACTIVATE")
+    assert first.returncode != OK and b"stopped after 100 keys; run it again" in first.stderr, first
+    assert do(c, "undo", revision, "--yes").endswith("for 200 keys; 100 already had the old state\n")
+    assert state(c)[1] == old
+
+
+def test_a_key_that_is_written_while_undo_runs_is_skipped(c):
+    write(c, "put k old")
+    revision = write(c, "put k wrong")
+    with intercept(lambda at: synod("undo", revision, "--yes", "--endpoints", at)) as (client, future):
+        relay(client, c[1], b"\x12\x03old", before=lambda: c.put("k", "theirs"))
+        done = future.result(PATIENCE)
+    assert done.returncode == NOT_MET and c.get("k") == "theirs", done
+
+
+def test_the_keys_of_a_revoked_lease_come_back_only_with_detach(c):
+    lease = do(c, "lease", "grant", "600").split()[1]
+    do(c, "put", "k", "v", "--lease", lease)
+    do(c, "lease", "revoke", lease)
+    assert "its lease has ended" in do(c, "undo", "3", "--yes", code=NOT_MET)
+    do(c, "undo", "3", "--yes", "--detach")
+    do(c, "undo", "3", "--yes")
+    assert state(c) == (4, {"k": "v"})
+
+
+def test_history_finds_the_last_changes_before_a_long_silence_and_after_a_compaction(c):
+    def revisions(key, limit):
+        answer = json.loads(do(c, "history", key, "--limit", limit, "-w", "json"))
+        return [event["kv"]["mod_revision"] for event in answer["events"]], answer["more"], answer["compact_revision"]
+
+    assert "(no changes" in do(c, "history", "busy")
+    for key, count in ("busy", 1500), ("other", 400):  # Revision 1501 is the last that changes `busy`.
+        with contextlib.closing(Proxy(c[1].client_port)) as client:
+            for _ in range(count):
+                client.forward("KV/Put", {1: [key.encode()], 2: [b"v"]})
+    assert revisions("busy", 5) == ([*range(1497, 1502)], True, 0)
+    assert revisions("busy", 0) == revisions("busy", 1500) == ([*range(2, 1502)], False, 0)
+    do(c, "compact", "1499")
+    assert revisions("busy", 0) == revisions("busy", 3) == ([1500, 1501], False, 1499)
+    assert "has been compacted" in do(c, "undo", "1499", code=REFUSED)
+    do(c, "undo", "1500-1501")
+    do(c, "compact", "now")
+    assert (
+        do(c, "history", "busy") == "(the history up to revision 1901 has been compacted; nothing has changed since)\n"
+    )
+
+
+def test_values_stay_short_and_show_their_difference(c):
+    c.put("k", "ä" * 50 + "\x1bA")
+    c.put("k", "ä" * 50 + "\x1bB")
+    do(c, "put", "k", "-", stdin=b"\xff\x00")
+    listed = do(c, "history", "k").splitlines()
+    assert listed[1:] == [f'3       update "k" = "{"ä" * 20}"... (102 bytes)', '4       update "k" = (binary, 2 bytes)']
+    assert do(c, "revert", "k", "--revision", "2").startswith('update "k": (binary, 2 bytes) -> "ää')
+    do(c, "undo", "4", "--yes")
+    c.put("k", "ä" * 50 + "\x1bA")
+    assert '..."ääääää\\u001bA" (102 bytes) -> ..."ääääää\\u001bB"' in do(c, "undo", "6")
+
+
+def test_wrong_arguments_change_nothing(c):
+    c.put("k", "v")
+    for words in ["1"], ["x"], ["3-2"], ["2-"], ["2", ""], ["2", "--prefix"], ["2", "", "--prefix"]:
+        do(c, "undo", "--yes", *words, code=USAGE)
+    assert "only at revision 2" in do(c, "undo", "3", "--yes", code=REFUSED)
+    assert "none of these keys changed" in do(c, "undo", "2", "other", "--yes", code=REFUSED)
+    assert state(c) == (2, {"k": "v"})
+
+
+@pytest.mark.parametrize("version", ["3.3.27", "3.4.9", "3.4.30", "3.5.12"])
+def test_old_etcd_is_refused(c, version):
+    class OldEtcd(Proxy):
+        def call(self, method, request):
+            answer = super().call(method, request)
+            return changed(answer, 2, to=version.encode()) if method == "Maintenance/Status" else answer
+
+    c.put("k", "v")
+    with contextlib.closing(OldEtcd(c[1].client_port)) as proxy:
+        for words in ["history", "k"], ["undo", "2", "--yes"]:
+            done = synod(*words, "--endpoints", proxy.endpoint)
+            assert done.returncode == REFUSED and b"etcd before 3.4.31" in done.stderr, done
+    assert c.get("k") == "v"
+
+
+def test_a_node_that_is_cut_off_gives_no_history():
+    with LocalCluster() as c:
+        c.command("up", "--detach")
+        c.put("k", "v")
+        c.command("isolate", "n1")
+        wait_refusal(lambda: synod("history", "k", "--endpoints", c[1].endpoint), REFUSED, "no quorum")
