@@ -43,6 +43,7 @@ struct caller {
     uint64_t key;     /* its number */
     int32_t endpoint; /* the connection's own */
     uint64_t due_us;
+    bool gets; /* Its call is a Range. */
     struct bench_update update;
     struct list_node node; /* free (open loop), or in its stream */
 };
@@ -163,6 +164,17 @@ static bool measuring(struct load *l, uint64_t now)
 
 static void begin_call(struct caller *c, uint64_t due_us);
 
+/* Only a response that is small enough to be a bare header is decoded, to spare the CPU. */
+static bool lacks_keys(struct load *l, struct bytes response)
+{
+    enum { HEADER_SIZE_MAX = 128 };
+    ProtobufCMessage *message;
+    arena_reset(&l->arena);
+    return response.size <= HEADER_SIZE_MAX &&
+           pb_unpack(&api__range_response__descriptor, response, &l->arena, &message) == OK &&
+           ((Api__RangeResponse *) message)->n_kvs == 0;
+}
+
 static void count(struct load *l, const struct caller *c, const struct client_result *r,
                   uint64_t now)
 {
@@ -172,6 +184,8 @@ static void count(struct load *l, const struct caller *c, const struct client_re
                                                          r->cause == ERR_TIMEOUT));
     if (r->outcome == CLIENT_OK) {
         l->result->done++;
+        l->result->gets += c->gets;
+        l->result->missing += c->gets && lacks_keys(l, blob_bytes(r->message));
         l->result->moved += r->endpoint != c->endpoint;
     } else if (l->result->failed++ == 0) {
         (void) snprintf(l->result->first_error, sizeof l->result->first_error, "%s: %s",
@@ -321,6 +335,7 @@ static void begin_call(struct caller *c, uint64_t due_us)
         const struct bench_turn turn = {o, .call = l->begun, .key = c->key, .value = l->value};
         bench_update_next(&c->update, &turn, &request);
     }
+    c->gets = strcmp(request.path, CLIENT_RANGE) == 0;
     c->due_us = due_us;
     l->begun++;
     l->under_way++;

@@ -74,6 +74,8 @@ struct bench_result {
     uint64_t failed;
     uint64_t timed_out; /* of failed */
     uint64_t moved;     /* of done: answered by another endpoint than the connection's own */
+    uint64_t gets;      /* This many of `done` were gets. */
+    uint64_t missing;   /* This many of `gets` have found no key. */
     uint64_t late;      /* open loop: begun after their moment for want of a free client */
     uint64_t elapsed_us;
     struct histogram latency_us; /* of failed calls, too */

@@ -35,6 +35,7 @@ static const char description[] =
     "its calls go to the next one. Progress goes to stderr. Ctrl-C stops early and prints the "
     "report.\n\n"
     "Unless you name endpoints, it leaves out the local nodes that cannot serve at the start.\n\n"
+    "get never writes, so run put first. The report says what share of the gets found no key.\n"
     "watch puts keys that have watchers, and fails unless the expected number of events arrives.\n"
     "lease gives each key its own lease, then measures keep-alives for them in turn.\n"
     "update acts like Kubernetes: it gets a key, then puts it unless it has changed. One call in\n"
@@ -182,8 +183,8 @@ static void show_help(bool as_manual)
         .summary = "measure a cluster under this workload",
         .description = description,
         CLI_FLAGS(flags),
-        .notes = "Exit codes: 0 all calls succeeded; 1 some failed; 2 usage error; 3 endpoint "
-                 "unreachable.\n",
+        .notes = "Exit codes: 0 all calls succeeded; 1 some failed, or no key was read or\n"
+                 "changed; 2 usage error; 3 endpoint unreachable.\n",
         .examples =
             "  synod-bench put --clients 256 --duration 10s\n"
             "  synod-bench get --consistency s --endpoints 127.0.0.1:2379,127.0.0.1:22379\n",
@@ -362,6 +363,8 @@ static void print_json(const struct bench_setup *b, const struct bench_result *r
         {"timed_out", r->timed_out},
         {"moved", r->moved},
         {"late", r->late},
+        {"gets", r->gets},
+        {"missing", r->missing},
         {"mean_us", histogram_mean(h)},
         {"p50_us", histogram_quantile(h, 500000)},
         {"p99_us", histogram_quantile(h, 990000)},
@@ -405,6 +408,10 @@ static void print_simple(const struct bench_setup *b, const struct bench_result 
     if (b->pids.count > 0 && b->options.kind == BENCH_WATCH) {
         (void) printf("CPU per event: %.2f us in the servers, with its share of the put\n",
                       per_op(b->servers_us, r->done * b->options.watchers));
+    }
+    if (r->missing > 0) {
+        (void) printf("%" PRIu64 " of %" PRIu64 " gets (%.1f %%) found no key\n", r->missing,
+                      r->gets, 100 * per_op(r->missing, r->gets));
     }
     if (r->moved > 0) {
         (void) printf("%" PRIu64 " calls went to another endpoint while theirs was down\n",
@@ -472,6 +479,15 @@ int main(int argc, char **argv)
         print_json(&setup, &result, rate);
     } else {
         print_simple(&setup, &result, rate);
+    }
+    if (result.done > 0 && result.missing == result.done) {
+        const struct bench_options *o = &setup.options;
+        (void) fprintf(stderr,
+                       "synod-bench: all keys were missing, so nothing was read or changed; first "
+                       "run 'synod-bench put --sequential --total %" PRIu64 " --key-space %" PRIu64
+                       " --key-size %u' on the same cluster\n",
+                       o->key_space, o->key_space, o->key_size);
+        return 1;
     }
     return result.failed == 0 && result.done > 0 ? 0 : 1;
 }

@@ -79,6 +79,25 @@ def test_calls_that_time_out_behind_a_full_connection_do_not_make_the_server_unr
         assert bench.returncode == 1 and json.loads(report)["timed_out"] == 200, report
 
 
+def test_gets_of_missing_keys_are_counted_and_fail_if_they_are_all():
+    with Cluster(nodes=1) as c:
+        c.start()
+
+        def run(words):
+            command = [BENCH, *words.split(), "--endpoints", c[1].endpoint, f"--timeout={LONG}s"]
+            return subprocess.run(command, capture_output=True, text=True, timeout=LONG)
+
+        for kind in "get", "update":  # Each client makes only its first call, which is a get.
+            r = run(f"{kind} --total 10 --key-space 10")
+            assert r.returncode == 1 and "10 of 10 gets (100.0 %) found no key" in r.stdout, r
+        assert c.status()[1]["header"]["revision"] == 1
+        assert run(re.search("'synod-bench (.*)'", r.stderr)[1] + " --value-size 0").returncode == 0
+        r = run("get --total 40 --key-space 40 --sequential")
+        assert r.returncode == 0 and "30 of 40 gets (75.0 %) found no key" in r.stdout, r
+        report = json.loads(run("get --total 40 --key-space 10 -w json").stdout)
+        assert (report["gets"], report["missing"]) == (40, 0)
+
+
 def test_short_keys_for_many_are_refused():
     r = subprocess.run([BENCH, "put", "--key-size", "4"], capture_output=True, timeout=PATIENCE)
     assert r.returncode == 2 and b"lower --key-space" in r.stderr, r
