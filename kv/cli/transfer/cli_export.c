@@ -21,10 +21,15 @@
 enum { HELD_MAX = 64 * 1024 };
 enum { LINE_END_SIZE = sizeof "}\n" - 1 };
 
+enum { EXPORT_REVISION, EXPORT_PREFIX, EXPORT_ALLOW_EMPTY };
+
 static const struct cli_flag flags[] = {
-    {"rev", 0, FLAG_NUMBER, "REV", "export the state at this revision (0: now)", NULL},
-    {"prefix", 0, FLAG_SWITCH, NULL, "has no effect, because the argument is always a prefix",
-     NULL},
+    [EXPORT_REVISION] = {"rev", 0, FLAG_NUMBER, "REV", "export the state at this revision (0: now)",
+                         NULL},
+    [EXPORT_PREFIX] = {"prefix", 0, FLAG_SWITCH, NULL,
+                       "has no effect, because the argument is always a prefix", NULL},
+    [EXPORT_ALLOW_EMPTY] = {"allow-empty", 0, FLAG_SWITCH, NULL, "succeed even if there is no key",
+                            NULL},
 };
 
 struct exporter {
@@ -80,7 +85,8 @@ static void print_page(struct cli *cli, void *ctx, const Api__RangeResponse *pag
 
 static int run_export(struct cli *cli, const struct cli_args *args)
 {
-    struct exporter e = {.progress.verb = "exported", .revision = args->values[0].number};
+    struct exporter e = {.progress.verb = "exported",
+                         .revision = args->values[EXPORT_REVISION].number};
     struct cli_range keys = {.key = bytes_str(args->words_count > 0 ? args->words[0] : ""),
                              .prefix = true};
     Api__RangeRequest range = API__RANGE_REQUEST__INIT;
@@ -95,7 +101,7 @@ static int run_export(struct cli *cli, const struct cli_args *args)
     cli->json = true;
     buf_init(&e.lines, SIZE_MAX / 2);
     last_words_set(STDOUT_FILENO,
-                   KEY_LINES_INCOMPLETE "\n"); /* No output would be a valid export. */
+                   KEY_LINES_INCOMPLETE "\n"); /* No output would pass for an empty export. */
     const int code = cli_pages(cli, &range, print_page, &e, NULL);
     if (code != CLI_OK || e.lines.size > atomic_size()) {
         write_unfinished(cli, &e.lines, LINE_END_SIZE);
@@ -107,9 +113,13 @@ static int run_export(struct cli *cli, const struct cli_args *args)
     }
     cli_flush(cli);
     last_words_clear();
-    if (code == CLI_OK && e.progress.done == 0 && args->words_count > 0) {
-        cli_note("synod export: note: no key starts with '%.200s'; to write a file, use > FILE",
-                 args->words[0]);
+    if (code == CLI_OK && e.progress.done == 0 && !args->values[EXPORT_ALLOW_EMPTY].set) {
+        const char *cause = "the store has no keys";
+        if (args->words_count > 0) {
+            cause = cli_format(cli, "no key starts with '%.200s' (to write a file, use > FILE)",
+                               args->words[0]);
+        }
+        return cli_fail(cli, CLI_REFUSED, "%s; if that is expected, add --allow-empty", cause);
     }
     if (code == CLI_OK && !cli->out_failed) {
         cli_note("exported %" PRIu64 " key%s at revision %" PRId64, e.progress.done,

@@ -17,12 +17,16 @@
 #include "kv/offline/archive/record_file.h"
 #include "proto/rpc.pb-c.h"
 
-enum { IMPORT_DRY_RUN, IMPORT_SKIP_LEASED };
+enum { IMPORT_DRY_RUN, IMPORT_SKIP_LEASED, IMPORT_DETACH, IMPORT_ALLOW_EMPTY };
 
 static const struct cli_flag flags[] = {
     [IMPORT_DRY_RUN] = {"dry-run", 0, FLAG_SWITCH, NULL, "check the input, but write no key", NULL},
     [IMPORT_SKIP_LEASED] = {"skip-leased", 0, FLAG_SWITCH, NULL,
                             "leave out keys that had a lease, such as locks", NULL},
+    [IMPORT_DETACH] = {"detach", 0, FLAG_SWITCH, NULL,
+                       "import keys that had a lease, so that they never expire", NULL},
+    [IMPORT_ALLOW_EMPTY] = {"allow-empty", 0, FLAG_SWITCH, NULL,
+                            "succeed even if there is no key to import", NULL},
 };
 
 /* A row of the temporary file has this head, the key, and the value. */
@@ -40,6 +44,7 @@ struct importer {
     struct key_progress checked;
     uint64_t leased;
     struct base64_guess guess;
+    struct put_findings findings;
 };
 
 static int keep_line(void *ctx, const struct key_line *line)
@@ -106,15 +111,17 @@ static int send_row(void *ctx, struct bytes place, struct bytes row)
     struct put_batch *batch = ctx;
     struct key_line line = line_of(row);
     (void) place;
-    line.value.size = batch->trial ? 0 : line.value.size; /* Permissions concern only keys. */
+    if (batch->mode == PUT_TRIAL) {
+        line.value.size = 0; /* Permissions concern only keys. */
+    }
     put_batch_add(batch, &line);
     return batch->code == CLI_OK ? OK : ERR_CLOSED;
 }
 
-static int send_all(struct importer *im, bool trial)
+static int send_all(struct importer *im, enum put_mode mode)
 {
     struct put_batch batch;
-    put_batch_init(&batch, im->cli, trial, im->checked.done);
+    put_batch_init(&batch, im->cli, mode, im->checked.done, &im->findings);
     if (record_file_rows(im->rows, send_row, &batch, &im->cli->failure) != OK &&
         batch.code == CLI_OK) {
         batch.code = cli_fail_error(im->cli, CLI_LOCAL);
@@ -130,11 +137,11 @@ static int check_with_server(struct importer *im)
         return CLI_OK;
     }
     const struct key_line largest = line_of(blob_bytes(im->largest));
-    put_batch_init(&batch, im->cli, true, 1);
+    put_batch_init(&batch, im->cli, PUT_TRIAL, 1, &im->findings);
     put_batch_add(&batch, &largest);
     const int code = put_batch_finish(&batch);
     const bool has_user = im->cli->login.user[0] != '\0' || im->cli->tls.cert != NULL;
-    return code == CLI_OK && has_user ? send_all(im, true) : code;
+    return code == CLI_OK && has_user ? send_all(im, PUT_TRIAL) : code;
 }
 
 /* A trial passes under NOSPACE, but an import would not. A server may refuse to list its alarms. */
@@ -153,6 +160,46 @@ static int check_alarms(struct cli *cli)
                     "the input is valid, but an alarm refuses puts; see 'synod alarm list'");
 }
 
+/* Refuses an input that would not give what the user expects, unless a flag accepts it. */
+static int check_input(const struct importer *im, const struct cli_value *v)
+{
+    if (im->leased > 0 && !im->skip_leased && !v[IMPORT_DETACH].set) {
+        return cli_fail(im->cli, CLI_USAGE,
+                        "nothing was written: %" PRIu64 " key%s had a lease, as a lock has, and "
+                        "would never expire; add --skip-leased to leave such keys out, or --detach "
+                        "to keep them forever",
+                        im->leased, im->leased == 1 ? "" : "s");
+    }
+    if (im->checked.done == 0 && !v[IMPORT_ALLOW_EMPTY].set) {
+        return cli_fail(im->cli, CLI_USAGE,
+                        "the input has no keys%s; if that is expected, add --allow-empty",
+                        im->leased > 0 ? " without a lease" : "");
+    }
+    return CLI_OK;
+}
+
+/* The report comes before the first write, so an import that is interrupted has made it, too. */
+static int compare_and_write(struct importer *im)
+{
+    const struct put_findings *found = &im->findings;
+    const int code = send_all(im, PUT_COMPARE);
+    if (code != CLI_OK) {
+        return code;
+    }
+    const char *values = "an unknown number of values, because this user may not read them";
+    if (!found->unreadable) {
+        values = cli_format(im->cli, "%" PRIu64 " value%s", found->replaced,
+                            found->replaced == 1 ? "" : "s");
+    }
+    if (im->dry_run) {
+        cli_note("the import would replace %s", values);
+        return check_alarms(im->cli);
+    }
+    cli_note("the import replaces %s; the store before it is revision %" PRId64, values,
+             found->revision);
+    return send_all(im, PUT_WRITE);
+}
+
 static void print_summary(const struct importer *im)
 {
     struct json j = {.out = &im->cli->out};
@@ -161,6 +208,12 @@ static void print_summary(const struct importer *im)
         json_u64(&j, "keys", im->checked.done);
         json_u64(&j, "leased", im->leased);
         json_bool(&j, "written", !im->dry_run);
+        if (!im->findings.unreadable) {
+            json_u64(&j, "replaced", im->findings.replaced);
+        }
+        if (im->checked.done > 0) {
+            json_i64(&j, "revision_before", im->findings.revision);
+        }
         json_end_object(&j);
         cli_print(im->cli, "\n");
     } else {
@@ -175,19 +228,21 @@ static int run_import(struct cli *cli, const struct cli_args *args)
                           .dry_run = args->values[IMPORT_DRY_RUN].set,
                           .skip_leased = args->values[IMPORT_SKIP_LEASED].set,
                           .checked.verb = "checked"};
+    if (im.skip_leased && args->values[IMPORT_DETACH].set) {
+        return cli_fail(cli, CLI_USAGE, "give --skip-leased or --detach, not both");
+    }
     if (record_file_new(cli_temporary_dir(cli), &im.rows, &cli->failure) != OK) {
         return cli_fail_error(cli, CLI_LOCAL);
     }
     last_words_set(STDERR_FILENO,
                    "synod import: stopped while checking the input; nothing was written\n");
     int code = read_input(&im, args->words_count > 0 ? args->words[0] : "-");
+    code = code != CLI_OK ? code : check_input(&im, args->values);
     code = code != CLI_OK ? code : cli_connect(cli);
     code = code != CLI_OK ? code : check_with_server(&im);
-    if (code == CLI_OK && im.leased > 0) {
-        cli_note("synod import: note: %" PRIu64 " key%s had a lease; such keys %s", im.leased,
-                 im.leased == 1 ? "" : "s",
-                 im.skip_leased ? "are left out"
-                                : "get no lease and never expire (--skip-leased leaves them out)");
+    if (code == CLI_OK && im.leased > 0 && im.skip_leased) {
+        cli_note("synod import: note: %" PRIu64 " key%s had a lease; such keys are left out",
+                 im.leased, im.leased == 1 ? "" : "s");
     }
     if (code == CLI_OK && base64_guess_filter(&im.guess) != NULL) {
         cli_note("synod import: note: the values look like base64, as in a file for Consul, but "
@@ -195,7 +250,7 @@ static int run_import(struct cli *cli, const struct cli_args *args)
                  base64_guess_filter(&im.guess));
     }
     if (code == CLI_OK && im.checked.done > 0) {
-        code = im.dry_run ? check_alarms(cli) : send_all(&im, false);
+        code = compare_and_write(&im);
     }
     last_words_clear();
     if (code == CLI_OK) {
@@ -217,9 +272,10 @@ const struct cli_command cli_import = {
         "keeps the input in $TMPDIR or /var/tmp.\n\n"
         "The objects may also be pretty-printed, or in a JSON array. For the JSON of Consul and\n"
         "etcdctl, which holds base64, it prints a jq command that converts it.\n\n"
-        "Existing keys are overwritten, no key is deleted, and the last line for a key wins. An\n"
-        "import is not atomic: if it is interrupted, run it again. Leases are not imported, so\n"
-        "no imported key expires.\n",
+        "Existing keys are overwritten, no key is deleted, and the last line for a key wins.\n"
+        "First it says on stderr how many values will change, and names the current revision,\n"
+        "for 'synod revert'. An import is not atomic: if it is interrupted, run it again.\n"
+        "Leases are not imported, so keys that had one need --skip-leased or --detach.\n",
     .examples = "  synod import all.jsonl --dry-run\n"
                 "  synod import all.jsonl --skip-leased\n"
                 "  consul kv export | jq -c '.[] | {key, value_base64: .value}' | synod import\n",

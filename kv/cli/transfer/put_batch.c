@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/hash/hash.h"
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "kv/cli/one_cluster.h"
@@ -16,15 +17,82 @@
 
 enum { BATCH_SIZE = 512 * 1024 };
 
-void put_batch_init(struct put_batch *b, struct cli *cli, bool trial, uint64_t total)
+void put_batch_init(struct put_batch *b, struct cli *cli, enum put_mode mode, uint64_t total,
+                    struct put_findings *findings)
 {
+    static const char *const verbs[] = {[PUT_TRIAL] = "checked the permission for",
+                                        [PUT_COMPARE] = "compared",
+                                        [PUT_WRITE] = "imported"};
     *b = (struct put_batch) {
         .cli = cli,
-        .trial = trial,
-        .progress = {.verb = trial ? "checked the permission for" : "imported", .total = total},
+        .mode = mode,
+        .findings = findings,
+        .progress = {.verb = verbs[mode], .total = total},
         .count_max = PUT_BATCH_MAX,
     };
     arena_init(&b->arena, BATCH_SIZE, BATCH_SIZE);
+    map_init(&b->differing, total);
+}
+
+/* Updates the findings from the response to send_reads for these lines. */
+static void compare_values(struct put_batch *b, const struct key_line *lines, size_t count,
+                           const Api__TxnResponse *response)
+{
+    for (size_t i = 0; i < count && i < response->n_responses; i++) {
+        const Api__ResponseOp *op = response->responses[i];
+        if (op->response_case != API__RESPONSE_OP__RESPONSE_RESPONSE_RANGE ||
+            op->response_range->n_kvs == 0) {
+            continue;
+        }
+        const uint64_t hash = hash64_bytes(0, lines[i].key);
+        (void) map_remove(&b->differing, hash); /* The last line for a key wins. */
+        if (!bytes_equal(PB_BYTES(op->response_range->kvs[0]->value), lines[i].value)) {
+            ERR_IGNORE(map_put(&b->differing, hash, b)); /* It has room for every line. */
+        }
+    }
+    b->findings->replaced = map_size(&b->differing);
+}
+
+/* Notes the revision in a response's header, which may be NULL, and checks its cluster. */
+static void take_header(struct put_batch *b, const Api__ResponseHeader *header,
+                        struct client_result *result)
+{
+    if (header != NULL && b->mode != PUT_WRITE) {
+        b->findings->revision = header->revision;
+    }
+    (void) one_cluster_stays(b->cli, header, b->mode == PUT_WRITE, result); /* It sets `result`. */
+}
+
+static struct client_result send_reads(struct put_batch *b, const struct key_line *lines,
+                                       size_t count)
+{
+    Api__RangeRequest requests[PUT_BATCH_MAX];
+    Api__RequestOp ops[PUT_BATCH_MAX];
+    Api__RequestOp *list[PUT_BATCH_MAX];
+    Api__TxnRequest txn = API__TXN_REQUEST__INIT;
+    for (size_t i = 0; i < count; i++) {
+        api__range_request__init(&requests[i]);
+        requests[i].key = PB_DATA(lines[i].key);
+        api__request_op__init(&ops[i]);
+        ops[i].request_case = API__REQUEST_OP__REQUEST_REQUEST_RANGE;
+        ops[i].request_range = &requests[i];
+        list[i] = &ops[i];
+    }
+    txn.success = list;
+    txn.n_success = count;
+    const struct client_request call = {.path = CLIENT_TXN,
+                                        .timeout_ms = b->cli->timeout_ms,
+                                        .endpoint = CLIENT_ANY};
+    struct client_result result = cli_try(b->cli, call, &txn.base);
+    const Api__TxnResponse *r = cli_decode(b->cli, &result, &api__txn_response__descriptor);
+    if (r != NULL) {
+        compare_values(b, lines, count, r);
+        take_header(b, r->header, &result);
+    } else if (result.cause == ERR_PERMISSION) { /* A user who may only write can still import. */
+        b->findings->unreadable = true;
+        result.outcome = CLIENT_OK;
+    }
+    return result;
 }
 
 static struct client_result send_write(struct put_batch *b, const struct ProtobufCMessage *request)
@@ -43,7 +111,7 @@ static struct client_result send_write(struct put_batch *b, const struct Protobu
         const Api__PutResponse *r = cli_decode(b->cli, &result, &api__put_response__descriptor);
         header = r == NULL ? NULL : r->header;
     }
-    (void) one_cluster_stays(b->cli, header, !b->trial, &result); /* The result tells the caller. */
+    take_header(b, header, &result);
     return result;
 }
 
@@ -134,14 +202,15 @@ static int fail(struct put_batch *b, const struct key_line *lines, size_t count,
                 const struct client_result *result)
 {
     const uint64_t line = lines[0].number;
-    if (result->cause == ERR_MISMATCH && b->trial) {
+    const bool writes = b->mode == PUT_WRITE;
+    if (b->mode == PUT_COMPARE || (result->cause == ERR_MISMATCH && !writes)) {
         text_add(&b->cli->error, "nothing was written: ");
     } else if (result->cause == ERR_MISMATCH) {
         text_add(&b->cli->error,
                  "stopped after %" PRIu64 " of %" PRIu64 " keys, and the next %zu (lines %" PRIu64
                  " to %" PRIu64 ") were written to another cluster: ",
                  b->progress.done, b->progress.total, count, line, lines[count - 1].number);
-    } else if (!b->trial) {
+    } else if (writes) {
         text_add(&b->cli->error,
                  "stopped at line %" PRIu64 ", after %" PRIu64 " of %" PRIu64
                  " keys; it is safe to import the same input again: ",
@@ -153,17 +222,19 @@ static int fail(struct put_batch *b, const struct key_line *lines, size_t count,
     const int code = cli_fail_result(b->cli, result);
 
     /* To a script, CLI_UNREACHABLE means that nothing was done. */
-    return code == CLI_UNREACHABLE && !b->trial && b->progress.done > 0 ? CLI_TIMED_OUT : code;
+    return code == CLI_UNREACHABLE && writes && b->progress.done > 0 ? CLI_TIMED_OUT : code;
 }
 
 /* A refused batch goes out again in halves, until it passes or the line to blame stands alone. */
 static void flush(struct put_batch *b)
 {
+    static struct client_result (*const send[])(struct put_batch *, const struct key_line *,
+                                                size_t) = {
+        [PUT_TRIAL] = send_trial, [PUT_COMPARE] = send_reads, [PUT_WRITE] = send_lines};
     size_t width = b->count;
     for (size_t at = 0; at < b->count && b->code == CLI_OK;) {
         width = u64_min(width, b->count - at);
-        const struct client_result result =
-            (b->trial ? send_trial : send_lines)(b, &b->lines[at], width);
+        const struct client_result result = send[b->mode](b, &b->lines[at], width);
         if (result.outcome == CLIENT_OK) {
             key_progress_add(&b->progress, width);
             at += width;
@@ -183,7 +254,8 @@ void put_batch_add(struct put_batch *b, const struct key_line *line)
 {
     const size_t size = line->key.size + line->value.size;
     bool fits = b->count < b->count_max && b->size + size <= BATCH_SIZE;
-    for (size_t i = 0; fits && i < b->count; i++) { /* A transaction may put a key only once. */
+    /* A transaction may put a key only once. */
+    for (size_t i = 0; fits && b->mode != PUT_COMPARE && i < b->count; i++) {
         fits = !bytes_equal(b->lines[i].key, line->key);
     }
     if (!fits) {
@@ -198,6 +270,7 @@ void put_batch_add(struct put_batch *b, const struct key_line *line)
 int put_batch_finish(struct put_batch *b)
 {
     flush(b);
+    map_release(&b->differing);
     arena_release(&b->arena);
     return b->code;
 }

@@ -151,7 +151,7 @@ def refusing_ranges(forward):
 
 
 def test_an_import_says_what_it_has_written_to_each_cluster(stores):
-    result = fail_over(stores, "KV/Txn", 2, "import", stdin=rows("new"))  # The first call is a trial.
+    result = fail_over(stores, "KV/Txn", 5, "import", stdin=rows("new"))  # A trial and three reads come first.
     assert result.returncode == TIMED_OUT
     assert b"after 128 of 300 keys, and the next 128 (lines 129 to 256) were written to another" in result.stderr
     assert [count(c, "new") for c in stores] == [128, 128]
