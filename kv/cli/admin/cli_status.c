@@ -462,7 +462,8 @@ static int run_status(struct cli *cli, const struct cli_args *args)
     }
     code = cli_print_quorum(cli, rows);
     const struct why_views views = cli_views(cli, rows);
-    return code == CLI_OK && why_quorum(&views).alarm != NULL ? CLI_REFUSED : code;
+    const struct why_quorum q = why_quorum(&views);
+    return code == CLI_OK && (q.alarm != NULL || q.stuck > 0) ? CLI_REFUSED : code;
 }
 
 const struct cli_command cli_status = {
@@ -472,9 +473,9 @@ const struct cli_command cli_status = {
     .description =
         "Queries --endpoints, then the other members, and prints a row for each. The last line\n"
         "shows how many voters are connected and who leads. The exit code is 0 if the cluster has\n"
-        "a quorum, a leader if the engine uses one, and no active alarm. Otherwise it is 1, or 3\n"
-        "or 4 if no endpoint responds. Endpoints of different clusters give 1. The exit code\n"
-        "ignores damage and stuck writes, so use 'synod why' for health checks.\n\n"
+        "a quorum, a leader if the engine uses one, no active alarm and no stuck writes.\n"
+        "Otherwise it is 1, or 3 or 4 if no endpoint responds. Endpoints of different clusters\n"
+        "give 1. The exit code ignores damage, so use 'synod why' for health checks.\n\n"
         "CONFIG is the number of the node's configuration, and TERM the term or highest ballot\n"
         "(round.node) within it. LEADER is the id of the node that it follows. LAG counts the\n"
         "committed entries that it has not applied yet; '>log' means that the others have trimmed\n"

@@ -43,7 +43,8 @@ def test_probes_status_why_and_the_metric_report_stuck_writes(scale):
             assert status == 503
             assert "writes are stuck" in body
         assert node.http("/livez")[0] == 200
-        assert b"! writes are stuck" in c.cli("status", node=node.id).stdout
+        table = c.cli("status", node=node.id)
+        assert table.returncode == 1 and b"! writes are stuck" in table.stdout, table
         why = c.cli("why")
         assert why.returncode != 0
         assert b"writes are stuck at 1 node" in why.stdout + why.stderr
