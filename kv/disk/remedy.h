@@ -23,12 +23,13 @@
     "repair keeps an intact state and what is left of a damaged log"
 
 /* For a state that no start and no repair accepts. */
-#define REMEDY_STATE "'synod snapshot save FILE --data-dir DIR' makes a backup from a state alone"
+#define REMEDY_SAVE "synod snapshot save FILE --data-dir DIR --accept-loss"
+#define REMEDY_STATE "'" REMEDY_SAVE "' makes a backup from a state alone"
 
 /* For a node that has set its state aside, and waits for that of a peer. */
 #define REMEDY_NO_STATE                                                                            \
     "if no node has a state, restore a backup; to make one from a state that was set aside, give " \
-    "its folder damaged-DATE to: synod snapshot save FILE --data-dir DIR"
+    "its folder damaged-DATE to: " REMEDY_SAVE
 
 /* For a state of which not even a backup can be made. */
 #define REMEDY_DUMP "'synod dump state --data-dir DIR' prints the keys that are still readable"

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "base/version.h"
-#include "kv/datadir/node_data.h"
+#include "kv/datadir/datadir.h"
 #include "kv/datadir/state_folder.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_kind.h"
@@ -19,11 +19,39 @@
 struct backup {
     struct node_path path; /* This is the folder of the state. */
     bool complete;         /* The state is known not to be a half-received snapshot. */
+    const char *doubt;     /* This says why the state may lack acknowledged writes, or is NULL. */
     struct store *state;
     struct row_meta meta;
     struct snapshot_file file;
     int write_errno;
 };
+
+/* Whether no write can be acknowledged without this node. */
+static bool is_only_voter(struct logstore *log, const struct logstore_recovery *r)
+{
+    struct configuration now = r->configuration;
+    struct membership voters;
+    if (r->signs_count > 0) {
+        stop_sign_configuration(&r->signs[r->signs_count - 1], &now);
+    }
+    configuration_voters(&now, &voters);
+    return voters.count == 1 && voters.ids[0] == (r->welcome.id != 0 ? r->welcome.id
+                                                                     : logstore_identity(log)->node);
+}
+
+/* Returns why the state beside this recovered log may lack acknowledged writes, or NULL. */
+static const char *find_doubt(const char *dir, struct logstore *log,
+                              const struct logstore_recovery *r)
+{
+    const struct survivor_state state = survivor_state_find(dir, log);
+    if (r->condemned || !logstore_end_verified(log) || state.switched || state.applied > r->last) {
+        return "the log may have lost its end";
+    }
+    if (state.applied < r->last) {
+        return "the log has entries that the state lacks";
+    }
+    return is_only_voter(log, r) ? NULL : "other members may have gone on without this node";
+}
 
 /* Chooses the state. A log that is still readable helps, and tells the cluster's id and format. */
 static int find_state(struct backup *b, const char *dir, struct error *error)
@@ -36,7 +64,9 @@ static int find_state(struct backup *b, const char *dir, struct error *error)
         return err;
     }
     error_clear(error);
-    if (err == OK && logstore_recover(log, UINT64_MAX, &recovery, NULL) == OK) {
+    b->doubt = "the log is missing or damaged";
+    if (err == OK && datadir_recover_log(dir, log, UINT64_MAX, &recovery, NULL) == OK) {
+        b->doubt = find_doubt(dir, log, &recovery);
         b->file.cluster = recovery.configuration.cluster_id;
         b->file.cluster_format = logstore_format(log);
     }
@@ -137,7 +167,27 @@ static int write_file(struct backup *b, struct error *error)
                                                                      : cannot_write(errno, error);
 }
 
-int state_backup(const char *dir, struct error *loss, FILE *out, struct error *error)
+/* `loss` already has a cause if the state has lost a file. */
+static int check_loss(const struct backup *b, bool accept_loss, struct error *loss,
+                      struct error *error)
+{
+    if (loss->code != OK) {
+        error_drop_advice(loss);
+        error_advise(loss, "if you can, put the file back and save again");
+    } else if (b->doubt != NULL) {
+        ERR_IGNORE(FAIL(loss, ERR_STALE, "%s", b->doubt));
+    }
+    if (loss->code == OK || accept_loss) {
+        return OK;
+    }
+    return FAIL_ADVISE(error, ERR_STALE,
+                       CAUSE("the state may lack acknowledged writes: %s", error_line(loss).text),
+                       ADVICE("start the nodes and save without --data-dir, or see 'synod repair "
+                              "plan'; if neither works, add --accept-loss"));
+}
+
+int state_backup(const char *dir, bool accept_loss, struct error *loss, FILE *out,
+                 struct error *error)
 {
     struct backup b = {
         .file = {.stream = out, .cluster_format = FORMAT_NEWEST, .may_lack_writes = true}};
@@ -156,6 +206,9 @@ int state_backup(const char *dir, struct error *loss, FILE *out, struct error *e
     err = open_state(&b, loss, error);
     if (err == OK) {
         err = write_file(&b, error);
+    }
+    if (err == OK) { /* This comes last, so that the flag is advised only where it helps. */
+        err = check_loss(&b, accept_loss, loss, error);
     }
     store_close(b.state);
     if (err == ERR_CORRUPT || err == ERR_EMPTY || err == ERR_NOT_FOUND) {

@@ -213,13 +213,17 @@ def test_the_database_of_a_member_needs_its_wal(release, tmp_path):
         assert not (tmp_path / "new").exists()
 
 
-def test_a_corrupt_alarm_draws_a_warning(release):
+def test_a_corrupt_alarm_needs_a_flag(release):
     with serving(release) as node:
         file = node.data_dir + ".db"
         for alarm in "NOSPACE", "CORRUPT":
             assert curl(node, "maintenance/alarm", action="ACTIVATE", memberID=1, alarm=alarm)["alarms"]
             ctl(node, "snapshot", "save", file)
-            result = synod("snapshot", "restore", file, "--data-dir", file + alarm)
+            restore = "snapshot", "restore", file, "--data-dir", file + alarm
+            result = synod(*restore)
+            if alarm == "CORRUPT":
+                assert result.returncode != OK and b"--accept-corrupt" in result.stderr, result
+                result = synod(*restore, "--accept-corrupt")
             assert result.returncode == OK and (b"CORRUPT alarm" in result.stderr) == (alarm == "CORRUPT"), result
 
 
@@ -230,7 +234,7 @@ def test_import_and_export_work_against_etcd(release):
         aim = "--endpoints", node.endpoint
         refused = synod("import", *aim, stdin=lines + json.dumps({"key": "large", "value": "v" * 5000}))
         assert b"refuses line 302" in refused.stderr
-        assert synod("export", *aim).stdout == b""
+        assert synod("export", "--allow-empty", *aim).stdout == b""
         assert synod("import", *aim, stdin=lines).stdout == b"imported 301 keys\n"
         assert ctl(node, "get", "k299") == "k299\n299\n"
         assert synod("export", *aim).stdout.decode() == lines

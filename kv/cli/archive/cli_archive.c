@@ -96,11 +96,6 @@ int cli_past_open(struct cli *cli, const char *path, struct archive_target targe
     if (m.corrupt) {
         cli_note("synod %s: warning: " ETCD_FILE_CORRUPT, command);
     }
-    if (m.ambiguous) {
-        cli_note("synod %s: warning: the archiver's clock stepped back and passed that time more "
-                 "than once; check the revision, or give --revision",
-                 command);
-    }
     return CLI_OK;
 }
 
@@ -108,6 +103,9 @@ const char *cli_time_doubt(struct cli *cli, struct archive_target target, const 
 {
     const struct past_moment m = past_moment(past);
     const struct archive_period *p = &m.bounds;
+    if (m.ambiguous) {
+        return "the archiver's clock stepped back, and passed that time more than once";
+    }
     if (target.time_us == 0 || (p->to.revision != 0 && p->from.revision == p->to.revision)) {
         return NULL;
     }

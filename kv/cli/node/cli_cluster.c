@@ -53,6 +53,7 @@ enum {
     UP_RESTORE,
     UP_KEEP_HISTORY,
     UP_WAIT,
+    UP_ACCEPT_CORRUPT,
 };
 
 static const struct cli_flag up_flags[] = {
@@ -88,6 +89,7 @@ static const struct cli_flag up_flags[] = {
     [UP_KEEP_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
                          "with --restore: continue at the snapshot's revision", NULL},
     [UP_WAIT] = {"wait", 0, FLAG_DURATION, "TIME",
+    [UP_ACCEPT_CORRUPT] = CLI_ACCEPT_CORRUPT_FLAG,
                  "give up if the cluster is not ready within this time (default " HELP_NUMBER(
                      CLUSTER_WAIT_S) "s)",
                  NULL},
@@ -409,8 +411,8 @@ static int configure_restored(struct cluster *c, const struct cli_args *args)
                         c->dir);
     }
     int code = cli_snapshot_open(c->cli, v[UP_RESTORE].text,
-                                 v[UP_KEEP_HISTORY].set ? NULL : &v[UP_FIRST_REVISION], &file,
-                                 &first);
+                                 v[UP_KEEP_HISTORY].set ? NULL : &v[UP_FIRST_REVISION],
+                                 v[UP_ACCEPT_CORRUPT].set, &file, &first);
     if (code != CLI_OK) {
         return code;
     }

@@ -416,7 +416,7 @@ int cli_snapshot_write(struct cli *cli, const char *path,
     return end_save(&s, code != CLI_OK ? code : fill(cli, s.stream, ctx));
 }
 
-static int save_state(struct save *s, const char *dir)
+static int save_state(struct save *s, const char *dir, bool accept_loss)
 {
     struct cli *cli = s->cli;
     struct error loss = {0};
@@ -427,30 +427,36 @@ static int save_state(struct save *s, const char *dir)
                         "give another name",
                         s->path);
     }
-    const int err = state_backup(layout_find(&cli->arena, dir), &loss, s->stream, &cli->failure);
-    if (loss.code != OK) {
-        cli_note("synod snapshot save: warning: %s; if you can, put the file back and save again",
-                 loss.cause);
-    }
+    const int err =
+        state_backup(layout_find(&cli->arena, dir), accept_loss, &loss, s->stream, &cli->failure);
     if (err != OK) {
-        return cli_fail(cli, CLI_LOCAL, "nothing was saved: %s", error_line(&cli->failure).text);
+        return cli_fail(cli, err == ERR_STALE ? CLI_USAGE : CLI_LOCAL, "nothing was saved: %s",
+                        error_line(&cli->failure).text);
     }
-    cli_note("synod snapshot save: warning: this backup may lack acknowledged writes after its "
-             "revision, because it leaves out the log; prefer 'synod repair plan' if that works; "
-             "otherwise give the backup with the highest revision to 'synod snapshot restore', "
-             "never with --keep-history");
+    if (accept_loss) {
+        cli_note("synod snapshot save: warning: this backup may lack acknowledged writes after its "
+                 "revision: %s; prefer 'synod repair plan' if that works; otherwise give the "
+                 "backup with the highest revision to 'synod snapshot restore'",
+                 loss.code != OK ? error_line(&loss).text : "the directory may be an older copy");
+    }
     return CLI_OK;
 }
 
+enum { SAVE_FORMAT, SAVE_DATA_DIR, SAVE_ACCEPT_LOSS };
+
 static int run_save(struct cli *cli, const struct cli_args *args)
 {
-    struct save s = {.cli = cli, .path = args->words[0], .format = args->values[0]};
-    const char *dir = args->values[1].text;
+    struct save s = {.cli = cli, .path = args->words[0], .format = args->values[SAVE_FORMAT]};
+    const char *dir = args->values[SAVE_DATA_DIR].text;
+    const bool accept_loss = args->values[SAVE_ACCEPT_LOSS].set;
     const bool aimed = cli->aim[COMMON_ENDPOINTS] != NULL || cli->aim[COMMON_DIR] != NULL;
     if (dir != NULL && (dir[0] == '\0' || aimed || s.format.number == SAVE_ETCD)) {
         return cli_fail(cli, CLI_USAGE,
                         "--data-dir needs the directory of a stopped node, and cannot be combined "
                         "with --endpoints, --dir or --format etcd");
+    }
+    if (dir == NULL && accept_loss) {
+        return cli_fail(cli, CLI_USAGE, "--accept-loss needs --data-dir");
     }
     int code = dir == NULL ? cli_connect(cli) : CLI_OK;
     s.piped = snapshot_pipe_is_meant(s.path);
@@ -461,16 +467,18 @@ static int run_save(struct cli *cli, const struct cli_args *args)
         code = open_part(&s);
     }
     if (code == CLI_OK) {
-        code = dir == NULL ? fetch(&s) : save_state(&s, dir);
+        code = dir == NULL ? fetch(&s) : save_state(&s, dir, accept_loss);
     }
     return end_save(&s, code);
 }
 
 static const struct cli_flag save_flags[] = {
-    {"format", 0, FLAG_CHOICE, "FORMAT", "synod (default), or etcd for 'etcdutl snapshot restore'",
-     save_formats},
-    {"data-dir", 0, FLAG_TEXT, "DIR", "last resort: save a stopped node's state, without its log",
-     NULL},
+    [SAVE_FORMAT] = {"format", 0, FLAG_CHOICE, "FORMAT",
+                     "synod (default), or etcd for 'etcdutl snapshot restore'", save_formats},
+    [SAVE_DATA_DIR] = {"data-dir", 0, FLAG_TEXT, "DIR",
+                       "save a stopped node's state, without its log", NULL},
+    [SAVE_ACCEPT_LOSS] = {"accept-loss", 0, FLAG_SWITCH, NULL,
+                          "with --data-dir: save a state that may lack acknowledged writes", NULL},
 };
 
 const struct cli_command cli_snapshot_save = {
@@ -485,9 +493,9 @@ const struct cli_command cli_snapshot_save = {
         "it contains all values and password hashes.\n\n"
         "If FILE is -, the snapshot is verified in $TMPDIR or /var/tmp and then written to\n"
         "stdout, and the summary goes to stderr.\n\n"
-        "With --data-dir, it needs no cluster and changes no file in DIR, but the backup may lack\n"
-        "the latest acknowledged writes, so it never replaces an existing backup. Use it if no\n"
-        "node starts and a repair is refused.\n",
+        "With --data-dir, it needs no cluster, changes no file in DIR, and never replaces an\n"
+        "existing backup. Unless the node was its cluster's only voter and has stopped cleanly,\n"
+        "its state may lack the latest acknowledged writes, and needs --accept-loss.\n",
     .examples = "  synod snapshot save backup.snap\n"
                 "  synod snapshot save --format etcd backup.db\n",
     CLI_FLAGS(save_flags),
@@ -591,6 +599,12 @@ static int first_by_clock(struct cli *cli, const char *path, uint64_t revision, 
     return CLI_OK;
 }
 
+/* A restore drops etcd's alarms, so the new cluster would serve data that etcd refused to serve. */
+static bool is_corrupt(const struct snapshot_file *f)
+{
+    return f->etcd != NULL && etcd_file_summary(f->etcd)->corrupt;
+}
+
 /* ret_newest gets the highest revision that the old cluster is known to have reached. */
 static int open_backup(struct cli *cli, const char *path, struct archive_target target,
                        struct snapshot_file *ret_file, uint64_t *ret_newest)
@@ -598,11 +612,14 @@ static int open_backup(struct cli *cli, const char *path, struct archive_target 
     if (is_directory(path)) {
         struct past *past = NULL;
         int code = cli_past_open(cli, path, target, &past);
-        if (code == CLI_OK) {
-            const char *doubt = cli_time_doubt(cli, target, past);
-            if (doubt != NULL) {
-                cli_note("synod %s: warning: %s", cli->command->name, doubt);
-            }
+        const char *doubt = code == CLI_OK ? cli_time_doubt(cli, target, past) : NULL;
+        if (doubt != NULL) {
+            code = cli_fail(cli, CLI_LOCAL,
+                            "nothing was restored: %s; for the state before that time, give "
+                            "--revision %" PRId64 " instead of --time",
+                            doubt, past_moment(past).revision);
+            past_free(past);
+        } else if (code == CLI_OK) {
             *ret_newest = (uint64_t) past_moment(past).newest;
             *ret_file = past_as_snapshot_take(past);
         }
@@ -620,8 +637,8 @@ static int open_backup(struct cli *cli, const char *path, struct archive_target 
 }
 
 static int open_to_restore(struct cli *cli, const char *path, struct archive_target target,
-                           const struct cli_value *flag, struct snapshot_file *ret_file,
-                           uint64_t *ret_first_revision)
+                           const struct cli_value *flag, bool accept_corrupt,
+                           struct snapshot_file *ret_file, uint64_t *ret_first_revision)
 {
     uint64_t first = 0;
     uint64_t newest = 0;
@@ -630,7 +647,12 @@ static int open_to_restore(struct cli *cli, const char *path, struct archive_tar
     if (code != CLI_OK) {
         return code;
     }
-    if (flag == NULL && ret_file->may_lack_writes) {
+    if (is_corrupt(ret_file) && !accept_corrupt) {
+        code = cli_fail(cli, CLI_USAGE,
+                        "nothing was restored, because %s has the alarm CORRUPT; if its member is "
+                        "one of the majority, add --accept-corrupt",
+                        path);
+    } else if (flag == NULL && ret_file->may_lack_writes) {
         code = cli_fail(cli, CLI_USAGE,
                         "%s was saved with --data-dir, so clients may have seen later revisions, "
                         "which --keep-history would issue again; leave out that flag",
@@ -653,13 +675,22 @@ static int open_to_restore(struct cli *cli, const char *path, struct archive_tar
 
 int cli_snapshot_open_restored(struct cli *cli, struct snapshot_file *file)
 {
-    return open_file(cli, file->name, file->restored_wal, file);
+    const int code = open_file(cli, file->name, file->restored_wal, file);
+    if (code != CLI_OK || !is_corrupt(file)) {
+        return code;
+    }
+    close_file(file);
+    return cli_fail(cli, CLI_LOCAL,
+                    "nothing was imported, because the snapshot has the alarm CORRUPT; if its "
+                    "member is one of the majority, restore it into a new directory with 'synod "
+                    "snapshot restore --accept-corrupt' in place of etcdutl");
 }
 
 int cli_snapshot_open(struct cli *cli, const char *path, const struct cli_value *flag,
-                      struct snapshot_file *ret_file, uint64_t *ret_first_revision)
+                      bool accept_corrupt, struct snapshot_file *ret_file,
+                      uint64_t *ret_first_revision)
 {
-    return open_to_restore(cli, path, (struct archive_target){0}, flag, ret_file,
+    return open_to_restore(cli, path, (struct archive_target){0}, flag, accept_corrupt, ret_file,
                            ret_first_revision);
 }
 
@@ -672,6 +703,7 @@ enum {
     RESTORE_DATA_DIR,
     RESTORE_FIRST_REVISION,
     RESTORE_HISTORY,
+    RESTORE_ACCEPT_CORRUPT,
     RESTORE_CLUSTER,
     RESTORE_NAME,
     RESTORE_TOKEN,
@@ -696,6 +728,7 @@ static const struct cli_flag restore_flags[] = {
     [RESTORE_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
                          "continue at the file's revision; only if no client saw a later one",
                          NULL},
+    [RESTORE_ACCEPT_CORRUPT] = CLI_ACCEPT_CORRUPT_FLAG,
     [RESTORE_CLUSTER] = {"initial-cluster", 0, FLAG_TEXT, "LIST",
                          "for 'synod etcd', in place of --config: NAME=URL of each member", NULL},
     [RESTORE_NAME] = {"name", 0, FLAG_TEXT, "NAME", "member of --initial-cluster", NULL},
@@ -744,7 +777,8 @@ static int run_restore(struct cli *cli, const struct cli_args *args)
     const struct cli_value *leap = v[RESTORE_HISTORY].set ? NULL : &v[RESTORE_FIRST_REVISION];
     code = as_etcd ? etcd_restore_plan(cli, &flags, &member, &c) : CLI_OK;
     if (code == CLI_OK) {
-        code = open_to_restore(cli, args->words[0], target, leap, &file, &first);
+        code = open_to_restore(cli, args->words[0], target, leap, v[RESTORE_ACCEPT_CORRUPT].set,
+                               &file, &first);
     }
     if (code == CLI_OK) {
         code = cli_serve_restore(cli, c, member.name, member.data_dir, member.initial, &file,
@@ -778,7 +812,7 @@ const struct cli_command cli_snapshot_restore = {
         "after the backup was made.\n\n"
         "DIR is an archive written by 'synod archive run'. Its log is replayed through a\n"
         "temporary file in $TMPDIR or /var/tmp. --time includes everything that the archiver had\n"
-        "received by then.\n\n"
+        "received by then, and is refused unless the archiver was following the cluster.\n\n"
         "FILE may also be an etcd snapshot, or the member/snap/db of a stopped etcd. If etcd's\n"
         "clients were stopped before the snapshot, --keep-history lets them continue at the same\n"
         "revisions. For nodes that run as 'synod etcd', specify the members with the flags of\n"

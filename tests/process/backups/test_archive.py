@@ -1,11 +1,15 @@
 """archive run and list, and restores from an archive, on real nodes (docs/guide/backup.md)."""
 
 import copy
+import json
 import os
 import random
+import re
+import shlex
 import shutil
 import signal
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 
@@ -83,6 +87,15 @@ def crash_archiver(a, rng):
             f.write(rng.choice([bytes(4096), rng.randbytes(rng.randrange(200))]))
 
 
+def flags_for(a, moment):
+    """--time, or the flag that its refusal advises if the archiver stopped or lagged right after that moment."""
+    when = "--time", f"@{moment:.6f}"
+    with tempfile.TemporaryDirectory() as folder:
+        result = synod("snapshot", "restore", a.data_dir, *when, "--data-dir", folder)
+    advice = re.search(r"give (--revision) (\d+) instead of --time", result.stderr.decode())
+    return advice.groups() if advice else when
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("seed", [int(s) for s in os.environ.get("SEEDS", "1 2").split()])
 def test_random_points_under_faults_have_the_state_of_the_model(seed):
@@ -126,7 +139,8 @@ def test_random_points_under_faults_have_the_state_of_the_model(seed):
         for revision in rng.sample(sorted(model.at), 6):
             assert state_at(a.data_dir, "--revision", revision) == (revision, model.at[revision])
         for moment, revision, state in rng.sample(times, 3):
-            assert state_at(a.data_dir, "--time", f"@{moment:.6f}") == (revision, state)
+            flags = flags_for(a, moment)
+            assert state_at(a.data_dir, *flags) == (revision, state if "--time" in flags else model.at[revision])
 
 
 def test_a_mistaken_delete_is_undone_in_a_new_cluster():
@@ -231,7 +245,7 @@ def test_pruning_keeps_the_period_restorable():
         a.stop()
         since = time.time() - 1
         ((first, last, _),) = a.ranges()
-        assert 1 < first <= state_at(a.data_dir, "--time", f"@{since:.6f}")[0] <= last
+        assert 1 < first <= state_at(a.data_dir, *flags_for(a, since))[0] <= last
         assert state_at(a.data_dir) == observe(c[1])
 
 
@@ -362,8 +376,9 @@ def test_a_copy_may_keep_unfinished_files_and_lack_the_newest():
         a.stop()
         with Cluster(nodes=1) as new:
             result = restore(new[1], c.dir + "/copy", "--time", f"@{time.time() + 60:.0f}")
-            assert f"of revision {older};" in result.stdout.decode()
-            assert "this copy lacks newer files" in result.stderr.decode()
+            assert result.returncode == LOCAL and not os.path.exists(new[1].data_dir), result
+            assert re.search(f"this copy lacks newer files.* --revision {older} ", result.stderr.decode())
+            assert f"of revision {older};" in restore(new[1], c.dir + "/copy").stdout.decode()
         shutil.copytree(a.data_dir, c.dir + "/copy", dirs_exist_ok=True)
         assert state_at(c.dir + "/copy")[0] == newer
 
@@ -414,8 +429,8 @@ def test_a_time_at_which_the_archiver_was_down_is_not_guessed():
         assert result.returncode == LOCAL and b"nothing from revision 1" in result.stderr, result
         a.start()
         a.catch_up()
-        for result, code in (c.cli(*revert), LOCAL), (restore(new[1], a.data_dir, *when), OK):
-            assert result.returncode == code, result
+        for result in c.cli(*revert), restore(new[1], a.data_dir, *when):
+            assert result.returncode == LOCAL, result
             assert b"between revision 1 (" in result.stderr and b"and revision 3 (" in result.stderr
         assert c.get("order") == "1"
         assert [(p["first_revision"], p["last_revision"]) for p in a.listed()["untimed"]] == [(1, 3)]
@@ -540,15 +555,19 @@ def test_a_full_archive_starts_over_once_it_has_expired():
             assert state_at(a.data_dir) == observe(c[1])
 
 
-def test_the_nightly_job_never_deletes_the_snapshot_that_it_has_just_saved(tmp_path):
+def test_the_nightly_job_deletes_or_replaces_no_snapshot_of_today(tmp_path):
     unit = Path(ROOT, "cluster-configs/synod-backup.service").read_text()
     lines = [line.removeprefix("ExecStart=") for line in unit.splitlines() if line.startswith("ExecStart=")]
     script = " && ".join(lines).replace("$$", "$").replace("/usr/local/bin/synod", SYNOD)
-    for day in "9999-01-01", "9999-01-02":
+    script = """date() { command date -d '2027-01-05 11:30' "$@"; }; """ + shlex.split(script)[-1]
+    for day in "9999-01-01", "9999-01-01T120000", "9999-01-02":
         (tmp_path / f"{day}.snap").touch()
     with Cluster(nodes=1) as c:
         c.start()
         settings = {"SYNOD_ENDPOINTS": c[1].endpoint, "SYNOD_BACKUP_KEEP": "2"}
-        subprocess.run(["sh", "-c", script], cwd=tmp_path, env=os.environ | settings, check=True, capture_output=True)
-    new, other = sorted(tmp_path.iterdir())
-    assert synod("snapshot", "status", new).returncode == OK and other.name == "9999-01-02.snap"
+        for _ in range(2):
+            subprocess.run(["sh", "-c", script], cwd=tmp_path, env=os.environ | settings, check=True)
+            c.put("k", "v")
+    nightly, manual, other = sorted(tmp_path.iterdir())
+    assert other.name == "9999-01-02.snap"
+    assert [json.loads(synod("snapshot", "status", file, "-w", "json").stdout)["keys"] for file in (nightly, manual)] == [0, 1]

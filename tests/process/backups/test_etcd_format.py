@@ -4,6 +4,7 @@ import base64
 import hashlib
 import json
 import os
+import struct
 import urllib.request
 from pathlib import Path
 
@@ -41,6 +42,23 @@ def test_a_key_whose_lease_is_missing_is_detached_and_reported():
         new.start()
         assert "lease" not in json.loads(new.cli("get", "orphan", "-w", "json").stdout)["kvs"][0]
         assert "lease" in json.loads(new.cli("get", "freed", "--rev=3", "-w", "json").stdout)["kvs"][0]
+
+
+def test_a_file_with_the_alarm_corrupt_is_restored_only_on_request(tmp_path):
+    with Cluster(nodes=1) as c:
+        c.start()
+        file, _ = save(c)
+        pages = bytearray(file.read_bytes()[:-32])
+        (leaf,) = struct.unpack_from("<Q", pages, pages.rindex(b"alarm") + len("alarm"))
+        row = struct.pack("<HI4I", 1, 0, 0, 16, 4, 0) + b"\x08\x01\x10\x02"  # Its key says that member 1 is CORRUPT.
+        pages[leaf * 4096 + 10 : leaf * 4096 + 10 + len(row)] = row
+        file.write_bytes(sealed(pages))
+        restore = "snapshot", "restore", file, "--data-dir", tmp_path / "new"
+        for words in restore, ("cluster", "up", "-d", "--restore", file, "--dir", tmp_path / "new"):
+            result = synod(*words)
+            assert result.returncode == USAGE and b"add --accept-corrupt" in result.stderr, result
+            assert not (tmp_path / "new").exists()
+        assert synod(*restore, "--accept-corrupt").returncode == OK
 
 
 def test_a_resumed_watch_gets_every_event_of_an_imported_history():

@@ -12,7 +12,7 @@ from repairing import files, plan, repair
 from stopped_nodes import KEYS, SETTINGS, fill, has_keys, reset, start_in_format_4
 from synod_cluster import LOCAL, OK, USAGE, Cluster, synod, wait_for
 
-SAVE = "synod snapshot save FILE --data-dir DIR"
+SAVE = "synod snapshot save FILE --data-dir DIR --accept-loss"
 
 
 def prepared(nodes):
@@ -42,7 +42,8 @@ def remove(node, *patterns):
 
 def save(c, *flags, folder=None):
     before = files(c[1])
-    result = synod("snapshot", "save", f"{c.dir}/backup", "--data-dir", folder or c[1].data_dir, *flags)
+    words = "snapshot", "save", f"{c.dir}/backup", "--data-dir", folder or c[1].data_dir
+    result = synod(*words, "--accept-loss", *flags)
     assert files(c[1]) == before
     assert (result.returncode == OK) == Path(c.dir, "backup").exists() == (b"may lack" in result.stderr), result
     return result
@@ -63,8 +64,41 @@ def test_a_state_alone_is_enough(one, name):
     remove(c[1], "[!s]*")
     Path(c[1].data_dir, "state").rename(Path(c[1].data_dir, name))
     assert save(c).returncode == OK
-    assert synod("snapshot", "save", "-", "--data-dir", c[1].data_dir).stdout == Path(c.dir, "backup").read_bytes()
+    piped = synod("snapshot", "save", "-", "--data-dir", c[1].data_dir, "--accept-loss")
+    assert piped.stdout == Path(c.dir, "backup").read_bytes()
     restores(c)
+
+
+def needs_the_flag(c, cause):
+    result = synod("snapshot", "save", f"{c.dir}/backup", "--data-dir", c[1].data_dir)
+    said(result, USAGE, "nothing was saved", cause, "--accept-loss")
+    assert not Path(c.dir, "backup").exists()
+    assert cause in save(c).stderr.decode()
+
+
+@pytest.mark.parametrize("engine", ["raft", "multipaxos", "paxos"])
+def test_a_lone_node_needs_no_flag_after_a_clean_stop_but_after_a_crash(engine):
+    with Cluster(nodes=1, engine=engine, sections={"storage": {"flush_ms": "1m"}}) as c:
+        c.start()
+        c.put("first", "v")
+        c.stop()
+        result = synod("snapshot", "save", f"{c.dir}/whole", "--data-dir", c[1].data_dir)
+        assert (result.returncode, result.stderr) == (OK, b"") and re.search(rb"keys +1\n", result.stdout), result
+        c.start()
+        c.put("second", "v")
+        c.kill()
+        needs_the_flag(c, "the log has entries that the state lacks")
+
+
+@pytest.mark.parametrize(("lost", "cause"), [("log", "the log is missing"), ("written", "may have lost its end")])
+def test_a_state_that_cannot_be_compared_with_a_whole_log_needs_the_flag(one, lost, cause):
+    c = reset(one)
+    remove(c[1], lost)
+    needs_the_flag(c, cause)
+
+
+def test_a_member_of_several_needs_the_flag_even_after_a_clean_stop(three):
+    needs_the_flag(reset(three), "other members may have gone on")
 
 
 def test_a_backup_names_the_cluster_and_its_format_as_the_node_does():

@@ -59,7 +59,7 @@ def rot_last_record(node, database):
 
 
 def save(c):
-    return synod("snapshot", "save", f"{c.dir}/backup", "--data-dir", c[1].data_dir)
+    return synod("snapshot", "save", f"{c.dir}/backup", "--data-dir", c[1].data_dir, "--accept-loss")
 
 
 def role(c, *words):

@@ -134,9 +134,9 @@ def recovers(c, keys, revision):
             assert starts(c, 1)
             assert_whole(c, keys, revision)
             return True
-    if "snapshot save FILE --data-dir" in said:
+    if "snapshot save FILE --data-dir DIR --accept-loss" in said:
         folder = min(c[1].files("damaged-*")) if "damaged-DATE" in said and c[1].files("damaged-*") else c[1].data_dir
-        if synod("snapshot", "save", f"{c.dir}/stopped.snap", "--data-dir", folder).returncode == OK:
+        if synod("snapshot", "save", f"{c.dir}/stopped.snap", "--data-dir", folder, "--accept-loss").returncode == OK:
             assert_restores(f"{c.dir}/stopped.snap", keys, revision)
             return True
     assert re.search("restore a backup|snapshot restore|has no data", said), said
