@@ -9,7 +9,6 @@
 #include "base/text/json.h"
 #include "base/text/shell.h"
 #include "kv/cli/cli_internal.h"
-#include "kv/cli/cluster/resolver.h"
 #include "kv/cli/failure_cause.h"
 #include "kv/cli/terminal.h"
 #include "kv/why/why_cause.h"
@@ -165,19 +164,6 @@ const char *cli_advice(struct cli *cli, const char *text)
     return "";
 }
 
-const char *cli_unreachable_advice(struct cli *cli, const char *usual)
-{
-    if (cli->endpoints_given) {
-        return usual;
-    }
-    const char *dir = resolver_bypassed(&cli->arena, cli->env->variables);
-    if (dir == NULL) {
-        return usual;
-    }
-    return cli_format(cli, "the cluster in %s has other addresses; to reach it, add '--dir %s'",
-                      dir, shell_word(dir).text);
-}
-
 /* Returns what separates the cause, the outcome and the next step of a failure. */
 static const char *separator(const struct cli *cli)
 {
@@ -232,10 +218,10 @@ static void describe(struct cli *cli, const struct client_result *result,
         /* Whoever named a cluster must not be led to an empty one in its place. A disagreement
          * about TLS shows that a server is already running. */
         if (!cli->endpoints_given && result->failure != CLIENT_FAILURE_TLS) {
-            const char *usual = "if other nodes are running, list them in --endpoints or "
-                                "$SYNOD_ENDPOINTS; otherwise start a cluster with "
-                                "'synod cluster up'";
-            text_add(ret_text, "%s%s", next, cli_unreachable_advice(cli, usual));
+            text_add(ret_text,
+                     "%sif other nodes are running, list them in --endpoints or $SYNOD_ENDPOINTS; "
+                     "otherwise start a cluster with 'synod cluster up'",
+                     next);
         }
         break;
     case CLIENT_TIMED_OUT:

@@ -92,8 +92,8 @@ static int run_why(struct cli *cli, const struct cli_args *args)
                                                            : rows[i].error);
         }
         code = cli_status_exit(rows, cli->endpoints_count);
-        return cli_fail(cli, code == CLI_OK ? CLI_REFUSED : code, "no node responds; %s",
-                        cli_unreachable_advice(cli, CLI_START_THE_NODES));
+        return cli_fail(cli, code == CLI_OK ? CLI_REFUSED : code,
+                        "no node responds; " CLI_START_THE_NODES);
     }
     if (why->n_findings > 0) {
         note_faults(cli, rows);

@@ -10,10 +10,12 @@
 #include "base/text/shell.h"
 #include "kv/cli/cluster/cluster.h"
 #include "kv/cli/cluster/cluster_access.h"
+#include "kv/cli/cluster/local_nodes.h"
 #include "kv/cli/cluster/resolver.h"
 #include "kv/config/config_flat.h"
 #include "kv/datadir/node_dir.h"
 #include "kv/offline/migrate.h"
+#include "net/address.h"
 #include "net/peer/fault_list.h"
 
 enum { STATUS_TIMEOUT_MS = 2000 };
@@ -93,8 +95,7 @@ static const char *redirect(struct cli *cli, const char *dir)
                                     cli->retyped, shell_word(dir).text);
 }
 
-/* Clients follow $SYNOD_ENDPOINTS, so a user may believe that these commands do, too. Those that
- * scripts have long used with any endpoints only warn. */
+/* Clients follow $SYNOD_ENDPOINTS, so a user may believe that these commands do, too. */
 static int check_endpoints(const struct cluster *c, const char *reached)
 {
     struct cli *cli = c->cli;
@@ -105,9 +106,8 @@ static int check_endpoints(const struct cluster *c, const char *reached)
         same = strcmp(real, reached) == 0; /* The file does not list later members. */
     }
     for (uint32_t i = 0; !same && i < c->config->cluster.members_count; i++) {
-        const char *port = cli_format(cli, ":%u", c->config->cluster.members[i].client.port);
-        const char *at = strstr(endpoints, port);
-        same = at != NULL && strspn(at + strlen(port), "0123456789") == 0;
+        const struct config_address *at = &c->config->cluster.members[i].client;
+        same = local_nodes_among(c->arena, endpoints, address_text(at->host, at->port).text);
     }
     if (same && reached != NULL && cluster_running(c) == 0) {
         cli_note("warning: the cluster in %s is down; %s", c->dir, redirect(cli, reached));
@@ -129,9 +129,14 @@ static int check_endpoints(const struct cluster *c, const char *reached)
 int cluster_open(struct cluster *c, const struct cli_value *dir)
 {
     struct cli *cli = c->cli;
+    char *const *variables = cli->env->variables;
+    if (!dir->set && (resolver_check_variable(variables, CLUSTER_DIR_VARIABLE, &cli->error) != OK ||
+                      resolver_check_variable(variables, "SYNOD_ENDPOINTS", &cli->error) != OK)) {
+        return cli_fail_error(cli, CLI_USAGE);
+    }
     c->dir = dir->set ? dir->text : cluster_default_dir(cli);
     int code = cluster_load(c);
-    const char *reached = dir->set ? NULL : resolver_reached(c->arena, cli->env->variables);
+    const char *reached = dir->set ? NULL : resolver_reached(c->arena, variables);
     if (code == CLI_OK && c->config == NULL && reached != NULL) {
         if ((cli->command->local & LOCAL_HARMLESS) == 0 ||
             cli_getenv(cli, CLUSTER_DIR_VARIABLE) != NULL) {

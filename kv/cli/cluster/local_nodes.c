@@ -39,32 +39,52 @@ static bool shares_namespace(struct arena *a, const char *process, const char *k
 }
 
 /* The name is checked first, because reading the command line of a hung process can block. */
-static bool is_our_synod(struct arena *a, const char *process)
+static bool is_synod(const char *process)
 {
-    struct stat owner;
     uint8_t name[sizeof "synod\n"];
-    return stat(process, &owner) == 0 && owner.st_uid == geteuid() &&
-           bytes_equal(bytes_of(name, node_dir_read(process, "comm", name, sizeof name)),
-                       bytes_str("synod\n")) &&
-           shares_namespace(a, process, "net") && shares_namespace(a, process, "mnt");
+    return bytes_equal(bytes_of(name, node_dir_read(process, "comm", name, sizeof name)),
+                       bytes_str("synod\n"));
 }
 
-static bool read_node(struct arena *a, const char *process, struct local_node *ret_node)
+static bool is_ours(const char *process)
+{
+    struct stat owner;
+    return stat(process, &owner) == 0 && owner.st_uid == geteuid();
+}
+
+/* Returns the value that the command line of a process gives this flag, or NULL. */
+static const char *flag_value(struct arena *a, const char *process, const char *flag)
 {
     char line[COMMAND_LINE_MAX] = "";
-    char real[PATH_MAX];
-    const char *dir = NULL;
-    const char *endpoint = NULL;
     const size_t size = node_dir_read(process, "cmdline", (uint8_t *) line, sizeof line - 1);
-    const char *flag = "";
+    const size_t length = strlen(flag);
+    const char *value = NULL;
     for (const char *word = line; word < line + size; word += strlen(word) + 1) {
-        dir = strcmp(flag, "--local-cluster") == 0 ? word : dir;
-        endpoint = strcmp(flag, "--listen-client") == 0 ? word : endpoint;
-        flag = word;
+        const bool goes_on = word + length + 1 < line + size;
+        if (goes_on && strncmp(word, flag, length) == 0 && strchr("=", word[length]) != NULL) {
+            value = word + length + 1; /* It follows an equals sign, or the end of the word. */
+        }
     }
+    return value != NULL ? arena_strdup(a, value) : NULL;
+}
+
+const char *local_nodes_listen_flag(struct arena *a, int64_t pid)
+{
+    return flag_value(a, text_in(a, "/proc/%lld", (long long) pid), "--listen-client");
+}
+
+/* The directory of another user's node stays unknown. */
+static bool read_node(struct arena *a, const char *process, bool ours, struct local_node *ret_node)
+{
+    char real[PATH_MAX] = "";
+    const char *dir = flag_value(a, process, "--local-cluster");
+    const char *endpoint = flag_value(a, process, "--listen-client");
     /* A node with a list of addresses has no single endpoint. */
-    if (dir == NULL || endpoint == NULL || strchr(endpoint, ',') != NULL ||
-        realpath(dir[0] == '/' ? dir : text_in(a, "%s/cwd/%s", process, dir), real) == NULL) {
+    if (dir == NULL || endpoint == NULL || strchr(endpoint, ',') != NULL) {
+        return false;
+    }
+    if (ours && (!shares_namespace(a, process, "net") || !shares_namespace(a, process, "mnt") ||
+                 !realpath(dir[0] == '/' ? dir : text_in(a, "%s/cwd/%s", process, dir), real))) {
         return false;
     }
     ret_node->dir = arena_strdup(a, real);
@@ -72,7 +92,8 @@ static bool read_node(struct arena *a, const char *process, struct local_node *r
     return true;
 }
 
-static size_t find_nodes(struct arena *a, struct local_node ret_nodes[FOUND_MAX])
+/* Finds the nodes of this user, or those of all other users. */
+static size_t find_nodes(struct arena *a, bool ours, struct local_node ret_nodes[FOUND_MAX])
 {
     size_t count = 0;
     DIR *list = opendir("/proc");
@@ -82,8 +103,8 @@ static size_t find_nodes(struct arena *a, struct local_node ret_nodes[FOUND_MAX]
     for (const struct dirent *e = readdir(list); e != NULL && count < FOUND_MAX;
          e = readdir(list)) {
         const char *process = text_in(a, "/proc/%s", e->d_name);
-        if (isdigit((unsigned char) e->d_name[0]) && is_our_synod(a, process) &&
-            read_node(a, process, &ret_nodes[count])) {
+        if (isdigit((unsigned char) e->d_name[0]) && is_ours(process) == ours &&
+            is_synod(process) && read_node(a, process, ours, &ret_nodes[count])) {
             count++;
         }
     }
@@ -109,7 +130,7 @@ enum local_listing local_nodes_listing(struct arena *a, const char *dir, const c
     return found ? LOCAL_LISTED : LOCAL_NOT_LISTED;
 }
 
-static bool default_is_vacant(void)
+bool local_nodes_default_is_vacant(void)
 {
     struct address_text host;
     uint16_t port = 0;
@@ -146,10 +167,34 @@ bool local_nodes_same(const char *endpoint, const char *address)
     return strcmp(first.text, second.text) == 0;
 }
 
+bool local_nodes_among(struct arena *a, const char *list, const char *address)
+{
+    const char *endpoints[CLIENT_ENDPOINTS_MAX];
+    uint32_t count = 0;
+    ERR_IGNORE(endpoints_split(arena_strdup(a, list), endpoints, &count, NULL)); /* It stays 0. */
+    for (uint32_t i = 0; i < count; i++) {
+        if (local_nodes_same(endpoints[i], address) || local_nodes_same(address, endpoints[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool local_nodes_of_other_user_at_default(struct arena *a)
+{
+    struct local_node nodes[FOUND_MAX];
+    for (size_t i = find_nodes(a, false, nodes); i > 0; i--) {
+        if (strcmp(nodes[i - 1].endpoint, ENDPOINT_DEFAULT) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *local_nodes_owner(struct arena *a, const char *const *endpoints, uint32_t count)
 {
     struct local_node nodes[FOUND_MAX];
-    const size_t found = find_nodes(a, nodes);
+    const size_t found = find_nodes(a, true, nodes);
     for (uint32_t k = 0; k < count; k++) {
         for (size_t i = 0; i < found; i++) {
             if (local_nodes_same(endpoints[k], nodes[i].endpoint)) {
@@ -173,7 +218,7 @@ static const char *find_absent_owner(struct arena *a, const struct local_node *n
             owner = nodes[i].dir;
         }
     }
-    return owner != NULL && default_is_vacant() ? owner : NULL;
+    return owner != NULL && local_nodes_default_is_vacant() ? owner : NULL;
 }
 
 static int compare_endpoints(const void *first, const void *second)
@@ -185,7 +230,7 @@ uint32_t local_nodes_default(struct arena *a, bool running_only,
                              const char *ret_endpoints[CLIENT_ENDPOINTS_MAX])
 {
     struct local_node nodes[FOUND_MAX];
-    const size_t found = find_nodes(a, nodes);
+    const size_t found = find_nodes(a, true, nodes);
     size_t at = 0;
     while (at < found && strcmp(nodes[at].endpoint, ENDPOINT_DEFAULT) != 0) {
         at++;

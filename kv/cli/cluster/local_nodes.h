@@ -28,6 +28,18 @@ const char *local_nodes_owner(struct arena *a, const char *const *endpoints, uin
 /* Returns whether an endpoint, as a user has typed it, is this HOST:PORT. */
 bool local_nodes_same(const char *endpoint, const char *address);
 
+/* Returns whether a list of endpoints, as a user has typed it, has this HOST:PORT. */
+bool local_nodes_among(struct arena *a, const char *list, const char *address);
+
+/* Returns whether nothing listens at the default endpoint. */
+bool local_nodes_default_is_vacant(void);
+
+/* Returns whether another user runs a node of a local cluster at the default endpoint. */
+bool local_nodes_of_other_user_at_default(struct arena *a);
+
+/* Returns the value of --listen-client in the command line of this process, or NULL. */
+const char *local_nodes_listen_flag(struct arena *a, int64_t pid);
+
 enum local_listing {
     LOCAL_NO_CLUSTER, /* The cluster's file is missing, invalid, or not a regular file. */
     LOCAL_NOT_LISTED,

@@ -11,6 +11,7 @@
 #include "base/text/shell.h"
 #include "kv/cli/cluster/cluster.h"
 #include "kv/cli/cluster/cluster_access.h"
+#include "kv/cli/cluster/default_endpoint.h"
 #include "kv/cli/cluster/local_nodes.h"
 #include "kv/config/home_path.h"
 #include "kv/datadir/node_dir.h"
@@ -25,6 +26,20 @@ const char *resolver_variable(char *const *variables, const char *name)
         }
     }
     return NULL;
+}
+
+int resolver_check_variable(char *const *variables, const char *name, struct buf *error)
+{
+    const size_t size = strlen(name);
+    for (char *const *v = variables; v != NULL && *v != NULL; v++) {
+        if (strncmp(*v, name, size) == 0 && strcmp(*v + size, "=") == 0) {
+            return TEXT_FAIL(error, ERR_INVALID,
+                             "nothing was done, because $%s is empty; give it a value, or run "
+                             "'unset %s' for the default",
+                             name, name);
+        }
+    }
+    return OK;
 }
 
 /* An empty flag turns a file off. */
@@ -71,55 +86,6 @@ const char *resolver_reached(struct arena *a, char *const *variables)
         return NULL;
     }
     return local_nodes_owner(a, endpoints, count);
-}
-
-/* Returns whether the cluster in `dir` has a node at the default endpoint. The name localhost
- * matches both itself and 127.0.0.1. */
-static enum local_listing default_listing(struct arena *a, const char *dir)
-{
-    return local_nodes_listing(a, dir, text_in(a, "localhost%s", strchr(ENDPOINT_DEFAULT, ':')));
-}
-
-const char *resolver_bypassed(struct arena *a, char *const *variables)
-{
-    const char *named = resolver_variable(variables, CLUSTER_DIR_VARIABLE);
-    const char *dir = named != NULL ? named : CLUSTER_DIR_DEFAULT;
-    if (default_listing(a, dir) != LOCAL_NOT_LISTED) {
-        return NULL;
-    }
-    /* After an edit of the file, the nodes keep their old addresses until they restart. */
-    const char *owner = local_nodes_owner(a, (const char *const[]) {ENDPOINT_DEFAULT}, 1);
-    char real[PATH_MAX];
-    if (owner != NULL && realpath(dir, real) != NULL && strcmp(real, owner) == 0) {
-        return NULL;
-    }
-    return dir;
-}
-
-static void note_bypassed(const struct resolver *r, const char *name, const char *dir)
-{
-    (void) fprintf(stderr,
-                   "%s: note: this goes to " ENDPOINT_DEFAULT ", not to the cluster in %s; for "
-                   "that one, %s--dir %s'\n",
-                   r->who, name, r->retyped ? text_in(r->arena, "run '%s ", r->retyped) : "add '",
-                   shell_word(dir).text);
-}
-
-/* Points out what seems to choose a cluster, although the command goes to the default. */
-static void note_ignored_choices(const struct resolver *r)
-{
-    if (resolver_variable(r->variables, "ETCDCTL_ENDPOINTS") != NULL) {
-        (void) fprintf(stderr,
-                       "%s: note: ETCDCTL_ENDPOINTS is ignored, so this goes to " ENDPOINT_DEFAULT
-                       "; set SYNOD_ENDPOINTS, or give --endpoints\n",
-                       r->who);
-    }
-    const char *dir = resolver_variable(r->variables, CLUSTER_DIR_VARIABLE);
-    if (dir != NULL && default_listing(r->arena, dir) != LOCAL_LISTED) {
-        note_bypassed(r, "$" CLUSTER_DIR_VARIABLE, dir);
-    } else if (dir == NULL && resolver_bypassed(r->arena, r->variables) != NULL) {
-        note_bypassed(r, "./" CLUSTER_DIR_DEFAULT, CLUSTER_DIR_DEFAULT);
-    }
 }
 
 /* Returns the member that has this name or client address, or else NULL and a line in `error`. */
@@ -224,11 +190,16 @@ int resolver_find(const struct resolver *r, const char *endpoints[CLIENT_ENDPOIN
     for (uint32_t i = 0; r->endpoints != NULL && i < *count; i++) {
         name = strpbrk(endpoints[i], ":/") == NULL ? endpoints[i] : name;
     }
-    if (!r->offline && exported == NULL && (list == NULL || name != NULL)) {
-        note_ignored_choices(r);
+    struct default_endpoint found = {0};
+    if (!r->offline && exported == NULL && (list == NULL || name != NULL) &&
+        (resolver_check_variable(r->variables, "SYNOD_ENDPOINTS", error) != OK ||
+         resolver_check_variable(r->variables, CLUSTER_DIR_VARIABLE, error) != OK ||
+         default_endpoint_find(r, &found, error) != OK)) {
+        return ERR_INVALID;
     }
     if (name != NULL) {
-        const char *dir = resolver_reached(r->arena, r->variables);
+        const char *dir = found.count == 0 ? resolver_reached(r->arena, r->variables) : found.dir;
+        dir = dir != NULL ? dir : local_nodes_owner(r->arena, found.endpoints, found.count);
         return dir != NULL ? find_in(r, dir, endpoints, count, tls, error)
                            : TEXT_FAIL(error, ERR_INVALID,
                                        "endpoint '%.80s': expected host:port, or the name of a "
@@ -236,8 +207,8 @@ int resolver_find(const struct resolver *r, const char *endpoints[CLIENT_ENDPOIN
                                        name);
     }
     if (list == NULL) {
-        endpoints[0] = ENDPOINT_DEFAULT;
-        *count = r->no_failover ? 1 : local_nodes_default(r->arena, r->running_only, endpoints);
+        memcpy((void *) endpoints, (const void *) found.endpoints, sizeof found.endpoints);
+        *count = found.count;
     }
     return OK;
 }

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/text/shell.h"
 #include "kv/cli/cluster/cluster_access.h"
+#include "kv/cli/cluster/resolver.h"
 #include "kv/cli/cluster/cluster_targets.h"
 #include "kv/cli/node/other_data.h"
 #include "kv/cli/node/serve_options.h"
@@ -52,8 +53,8 @@ enum {
     UP_FRESH,
     UP_RESTORE,
     UP_KEEP_HISTORY,
-    UP_WAIT,
     UP_ACCEPT_CORRUPT,
+    UP_WAIT,
 };
 
 static const struct cli_flag up_flags[] = {
@@ -88,8 +89,8 @@ static const struct cli_flag up_flags[] = {
                     NULL},
     [UP_KEEP_HISTORY] = {"keep-history", 0, FLAG_SWITCH, NULL,
                          "with --restore: continue at the snapshot's revision", NULL},
-    [UP_WAIT] = {"wait", 0, FLAG_DURATION, "TIME",
     [UP_ACCEPT_CORRUPT] = CLI_ACCEPT_CORRUPT_FLAG,
+    [UP_WAIT] = {"wait", 0, FLAG_DURATION, "TIME",
                  "give up if the cluster is not ready within this time (default " HELP_NUMBER(
                      CLUSTER_WAIT_S) "s)",
                  NULL},
@@ -449,6 +450,10 @@ static int run_up(struct cli *cli, const struct cli_args *args)
     struct cluster c = {.cli = cli,
                         .arena = &cli->arena,
                         .dir = v[UP_DIR].set ? v[UP_DIR].text : cluster_default_dir(cli)};
+    if (!v[UP_DIR].set &&
+        resolver_check_variable(cli->env->variables, CLUSTER_DIR_VARIABLE, &cli->error) != OK) {
+        return cli_fail_error(cli, CLI_USAGE);
+    }
     if (v[UP_FRESH].set && !v[UP_DIR].set && strcmp(c.dir, CLUSTER_DIR_DEFAULT) != 0) {
         return cli_fail(cli, CLI_USAGE,
                         "--fresh deletes data, so it does not rely on $" CLUSTER_DIR_VARIABLE

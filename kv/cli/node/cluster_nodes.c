@@ -265,7 +265,7 @@ static int run_nodes(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_cluster_start = {
     .group = "Nodes and clusters",
     .name = "cluster start",
-    .local = LOCAL_CHANGES | LOCAL_STARTS | LOCAL_WARNS,
+    .local = LOCAL_CHANGES | LOCAL_STARTS,
     CLI_WORDS("NODE...", 1, WORDS_ANY, WORD_NODES),
     .summary = "start nodes of a local cluster",
     .description = "Returns once the nodes respond, with or without a quorum. A node that is down\n"
@@ -279,7 +279,7 @@ const struct cli_command cli_cluster_start = {
 const struct cli_command cli_cluster_stop = {
     .group = "Nodes and clusters",
     .name = "cluster stop",
-    .local = LOCAL_CHANGES | LOCAL_WARNS,
+    .local = LOCAL_CHANGES,
     CLI_WORDS("NODE...", 1, WORDS_ANY, WORD_NODES),
     .summary = "stop nodes of a local cluster",
     .description =

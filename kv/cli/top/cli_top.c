@@ -411,7 +411,6 @@ static int run_top(struct cli *cli, const struct cli_args *args)
     ERR_IGNORE(uv_timer_init(&s->loop, &s->timer)); /* cannot fail */
     s->loop.data = s;
     s->top.cli = cli;
-    s->top.if_silent = cli_unreachable_advice(cli, CLI_START_THE_NODES);
     s->top.loop = &s->loop;
     s->top.view = v[TOP_SHOW].set     ? (enum top_view) v[TOP_SHOW].number
                   : v[TOP_PREFIX].set ? TOP_KEYS

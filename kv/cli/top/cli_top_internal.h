@@ -59,7 +59,6 @@ struct top_list {
 
 struct top {
     struct cli *cli;
-    const char *if_silent; /* what to do if no node responds */
     struct uv_loop_s *loop;
     bool changed; /* the picture is out of date */
 

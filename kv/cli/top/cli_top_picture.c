@@ -604,7 +604,7 @@ void top_draw(struct top *t, struct top_picture *picture)
     struct pen p = {.top = t, .picture = picture, .why = top_why(t)};
     picture->count = picture->fixed = 0;
     if (p.why == NULL) {
-        SAY(&p, TOP_PROBLEM, "no node responds; %s", t->if_silent);
+        SAY(&p, TOP_PROBLEM, "no node responds; " CLI_START_THE_NODES);
         FOR_NODES(t, n) {
             if (n->endpoint[0] != '\0') {
                 SAY(&p, TOP_PLAIN, "%s: %s", n->endpoint, n->error);

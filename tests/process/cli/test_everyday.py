@@ -333,11 +333,9 @@ def test_the_default_endpoint_leads_to_its_local_cluster_and_no_other(c, tmp_pat
 
         cluster("a b", "up", "--detach", "--engine", "paxos")
         stack.callback(cluster, "a b", "down")
-        result = net.attempt(*plain, "ETCDCTL_ENDPOINTS=127.0.0.1:1", SYNOD, "put", "k", "v", "--timeout=1m")
-        assert "ETCDCTL_ENDPOINTS is ignored" in result.stderr
-        for folder, noted in (tmp_path / "a b", False), (c.dir, True):
-            result = net.attempt(*plain, f"SYNOD_CLUSTER_DIR={folder}", SYNOD, "cluster", "engine")
-            assert ("not to the cluster in $SYNOD_CLUSTER_DIR" in result.stderr) == noted
+        assert ask("put", "k", "v", "--timeout=1m").returncode == OK
+        for folder, code in (tmp_path / "a b", OK), (c.dir, USAGE):
+            assert net.attempt(*plain, f"SYNOD_CLUSTER_DIR={folder}", SYNOD, "cluster", "engine").returncode == code
         cluster("a b", "stop", "n1", "--kill")
         assert ask("get", "k", "--raw", "--timeout=1m").stdout == "v"
         assert ask("get", "k", "--endpoints=127.0.0.1:2379").returncode == UNREACHABLE

@@ -27,7 +27,7 @@ def printed(text: str) -> str:
 def test_bench_leaves_out_the_nodes_that_cannot_serve(sh: Shell) -> None:
     sh("synod cluster up -d -n 5; synod cluster partition n1,n4 n2,n3,n5; synod put k v --timeout 20s --endpoints n2")
     for flags in "", "--dir synod-data":
-        said = sh(f"synod-bench get --total 16 {flags}")
+        said = sh(f"synod-bench put --total 16 {flags}")
         assert {"2379", "42379"} <= set(re.findall(r"leaving out 127.0.0.1:(\d+)", said))
     assert "leaving out" not in sh("synod-bench get --total 2 --timeout 200ms --endpoints n1,n2", 1)
 
@@ -43,12 +43,10 @@ def test_flags_and_printed_commands_choose_between_two_clusters(sh: Shell) -> No
     assert "with --dir" in sh("SYNOD_ENDPOINTS=127.0.0.1:1 synod get k --endpoints n1", USAGE)
     assert "--endpoints" in sh("synod get k --node n1", USAGE)
     assert "no cluster in" in sh("synod get k --dir .", LOCAL)
-    sh("synod import /dev/null --d; synod-bench get --d 1s --help; synod-sim verify --d 1s --help")
 
-    said = sh("SYNOD_CLUSTER_DIR='a b' synod cluster engine")
-    assert "runs raft" in said
+    said = sh("SYNOD_CLUSTER_DIR='a b' synod cluster engine", USAGE)
     assert "runs paxos" in sh(printed(said))
-    assert "secret" not in sh("SYNOD_CLUSTER_DIR='a b' synod put p secret --timeout 1m")
+    assert "secret" not in sh("SYNOD_CLUSTER_DIR='a b' synod put p secret --timeout 1m", USAGE)
     said = sh("SYNOD_ENDPOINTS=http://localhost:4002 synod cluster isolate n3 --for 1h", USAGE)
     assert "fault: isolate n3 for 3600s" in sh(printed(said))
     why = "synod why --endpoints 127.0.0.1:4000 || true"
@@ -56,29 +54,27 @@ def test_flags_and_printed_commands_choose_between_two_clusters(sh: Shell) -> No
     assert not (sh.home / "a b/cluster.faults").exists()
 
 
-def test_a_client_says_that_it_bypasses_the_cluster_of_its_directory(sh: Shell) -> None:
-    note = "this goes to 127.0.0.1:2379, not to the cluster in ./synod-data"
+def test_a_client_refuses_to_bypass_the_cluster_of_its_directory(sh: Shell) -> None:
+    refusal = "127.0.0.1:2379 is not the cluster in synod-data"
     sh("mkdir synod-data; echo 'limits: {quota_bytes: 1GiB}' >synod-data/cluster.yaml")
-    said = sh("synod put k v", UNREACHABLE)
-    assert "start a cluster" in said and note not in said
+    assert "start a cluster" in sh("synod put k v", UNREACHABLE)
 
     sh("synod cluster up -d -n 1 -e paxos --base-port 4000")
     for command in "put k v", "why", "top":
-        said = sh(f"synod {command}", UNREACHABLE)
-        assert "start" not in said and "add '--dir synod-data'" in said.split(note)[1].split("\n", 1)[1]
+        said = sh(f"synod {command}", USAGE)
+        assert refusal in said and "start" not in said and "--dir synod-data'" in said
     assert "--dir" not in sh("synod put k v --endpoints 127.0.0.1:1", UNREACHABLE)
 
-    sh("mkdir first; cd first; synod cluster up -d -n 1")
-    assert note in sh("synod put k v --timeout 1m 2>&1 >/dev/null")
+    sh("mkdir first; cd first; synod cluster up -d -n 1; synod put k v --timeout 1m")
+    for command in "del k", "del k --endpoints n1":
+        assert refusal in sh(f"synod {command}", USAGE)
     assert sh("cd first; synod get k --raw --timeout 1m") == "v"
-    assert note in sh("synod get k --endpoints n1 --timeout 1m")
-    said = sh("synod cluster engine")
-    assert note in said and "runs raft" in said
+    said = sh("synod cluster engine", USAGE)
     assert "runs paxos" in sh(printed(said))
     for chosen in "synod --dir synod-data", "synod --endpoints localhost:2379", "SYNOD_ENDPOINTS=127.0.0.1:2379 synod":
         assert sh(f"{chosen} put k w --timeout 1m") == "OK\n"
     assert sh("cd first; sed -i s/:2379/:5000/ synod-data/cluster.yaml; synod get k --raw --timeout 1m") == "w"
-    assert note not in sh("synod cluster down; synod snapshot save file --data-dir synod-data/n1")
+    sh("synod cluster down; synod snapshot save file --data-dir synod-data/n1")
 
 
 def test_a_cluster_at_localhost_is_not_bypassed(sh: Shell) -> None:
@@ -90,13 +86,13 @@ def test_a_cluster_at_localhost_is_not_bypassed(sh: Shell) -> None:
     assert sh("synod put k v --timeout 1m") == "OK\n"
 
 
-@pytest.mark.parametrize("variable", ["", "SYNOD_CLUSTER_DIR=synod-data"])
-def test_a_client_reads_no_pipe_in_place_of_the_cluster_file(sh: Shell, variable: str) -> None:
+def test_a_client_reads_no_pipe_in_place_of_the_cluster_file(sh: Shell) -> None:
     sh("synod cluster up -d -n 1 --dir other; mkdir synod-data; ln -s /dev/stdin synod-data/cluster.yaml")
-    sh(f"printf hello | {variable} synod put k - --timeout 1m")
+    sh("printf hello | synod put k - --timeout 1m")
     assert sh("synod get k --raw --dir other --timeout 1m") == "hello"
     sh("rm synod-data/cluster.yaml; mkfifo synod-data/cluster.yaml")
-    assert "hello" in sh(f"{variable} synod get k --timeout 1m; rm synod-data/cluster.yaml")
+    assert "has no cluster" in sh("SYNOD_CLUSTER_DIR=synod-data synod get k", USAGE)
+    assert "hello" in sh("synod get k --timeout 1m; rm synod-data/cluster.yaml")
 
 
 def test_a_client_without_tls_is_not_told_to_start_the_cluster_that_runs(sh: Shell) -> None:
@@ -209,7 +205,7 @@ def test_beyond_loopback_only_the_command_line_sets_faults(sh: Shell, host: str)
         assert ("--local-cluster" in said) == is_local
         sh(f"synod member remove {re.findall(r'member ([0-9]+)', said)[0]} --dir synod-data --timeout 1m")
     if host != "0.0.0.0":
-        sh("synod get k", UNREACHABLE)
+        sh("synod get k", USAGE)
 
 
 def test_cluster_up_names_the_nodes_of_another_version(sh: Shell) -> None:
