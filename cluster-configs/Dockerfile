@@ -1,5 +1,6 @@
 # From the root of the tree: docker build -f cluster-configs/Dockerfile -t synod .
-# Without arguments, a container is a one-node store. See docs/guide/service.md.
+# A one-node store, open to this machine and its containers (docs/guide/service.md):
+#   docker run -d -e SYNOD_ALLOW_OPEN=1 -p 127.0.0.1:2379:2379 -v synod:/var/lib/synod synod
 FROM debian:12-slim AS build
 WORKDIR /src
 COPY scripts/install-deps scripts/

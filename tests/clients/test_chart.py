@@ -45,10 +45,15 @@ SERVICE_MONITORS = {
 }
 
 
+def or_open(values):
+    """Lets a release without TLS render."""
+    return {"allowOpen": "tls" not in values} | values
+
+
 def render(values, *words):
     return subprocess.run(
         [programs() / "helm", *words, CHART, "--values=-"],
-        input=json.dumps(values),
+        input=json.dumps(or_open(values)),
         capture_output=True,
         text=True,
         check=False,
@@ -65,6 +70,10 @@ def test_chart_passes_helm_lint_and_has_the_version_of_the_program():
 @pytest.mark.parametrize(
     ("values", "cause"),
     [
+        ({"allowOpen": None}, "allowOpen=true"),
+        ({"allowOpen": False, "auth": {"rootSecret": "a"}}, "set tls.secret"),
+        ({"tls": {"secret": "a"}}, "tls.clientSecret or auth.rootSecret"),
+        ({"tls": SECURE["tls"], "config": {"tls": {"client_certs": "optional"}}}, "allowOpen=true"),
         ({"replicas": 4}, "replicas"),
         ({"replica": 5}, "replica"),
         ({"archiver": {"keep": "7"}}, "keep"),
@@ -92,6 +101,14 @@ def test_only_false_turns_off_the_bootstrap_and_the_manifests_repeat(value, boot
 def test_no_pod_uses_fallback_addresses():
     text = render(SECURE, "template", "synod").stdout
     assert "SYNOD_ENDPOINTS" in text and "SYNOD_PEER_FALLBACK" not in text
+
+
+def test_only_allow_open_sets_the_variable_and_passwords_make_certificates_optional():
+    passwords = {"tls": {"secret": "node"}, "auth": {"rootSecret": "root"}}
+    for values, expected in ({}, (True, False)), (SECURE, (False, False)), (passwords, (False, True)):
+        result = render(values, "template", "synod")
+        assert result.returncode == 0, result.stderr
+        assert ("SYNOD_ALLOW_OPEN" in result.stdout, "client_certs: optional" in result.stdout) == expected
 
 
 def test_no_pod_names_a_user_if_the_platform_assigns_one():
@@ -131,7 +148,7 @@ class Release:
             "--kubeconfig",
             self.k.kubeconfig,
             *words,
-            stdin=json.dumps(values),
+            stdin=json.dumps(or_open(values or {})),
         )
 
     def helm(self, *words, values=None):
@@ -432,7 +449,7 @@ def test_bad_upgrades_leave_the_quorum(release):
     release.refuses(typo, "quota_byte")
     release.refuses(typo | {"preflight": "config"}, "quota_byte")
     release.refuses({"auth": {"rootSecret": "misspelt"}}, "auth.rootSecret is missing")
-    release.refuses({"tls": {"secret": "misspelt"}}, "a Secret in 'tls' is missing")
+    release.refuses({"allowOpen": True, "tls": {"secret": "misspelt"}}, "a Secret in 'tls' is missing")
 
     release.signal("synod-1", signal.SIGSTOP)
     release.refuses({"podAnnotations": {"a": "b"}}, "synod-1 is not a ready voter")

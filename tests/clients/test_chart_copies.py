@@ -53,7 +53,7 @@ class Rendered:
 
 
 @functools.cache
-def render(release="synod", namespace="prod", chart=f"{ROOT}/{CHART}", values=""):
+def render(release="synod", namespace="prod", chart=f"{ROOT}/{CHART}", values="allowOpen=true"):
     return Rendered(release, namespace, chart, values)
 
 
@@ -153,7 +153,7 @@ def test_stopped_pod_says_so_and_records_no_origin(sandbox, namespace):
 )
 def test_no_names_or_values_cause_a_refusal(sandbox, name, release, namespace):
     others = "replicas=5,tls.secret=a,auth.rootSecret=a,bootstrap=false,assignedUser=true,config.cluster.name=other"
-    for values in "", others, "":
+    for values in "allowOpen=true", others, "allowOpen=true":
         sandbox.starts(render(release, namespace, values=values), name, namespace)
     assert sandbox.origin.read_text().endswith(f"-peers.{namespace}.svc\n")
 
@@ -191,7 +191,7 @@ def test_pods_start_in_the_middle_of_an_upgrade_or_a_rollback(sandbox, tmp_path,
     releases = Path(ROOT, "tests/upgrade-from").read_text().split()
     archive = subprocess.check_output(["git", "archive", releases[releases.index(version) + 1], CHART], cwd=ROOT)
     subprocess.run(["tar", "-x"], cwd=tmp_path, input=archive, check=True)
-    old, new = render(chart=tmp_path / CHART), render()
+    old, new = render(chart=tmp_path / CHART, values=""), render()
     for pods, config in (old, old), (old, new), (new, new), (new, old), (old, old), (old, new):
         for name in "synod", "archiver":
             sandbox.starts(pods, name, "prod", files=config.files)

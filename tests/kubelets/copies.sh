@@ -56,7 +56,7 @@ all_idle() {
 # ---- Copies of this chart
 
 install_with_archiver() {
-  helm install synod "$CHART" --wait --wait-for-jobs --timeout 14m --set archiver.enabled=true
+  helm install synod "$CHART" --wait --wait-for-jobs --timeout 14m --set archiver.enabled=true,allowOpen=true
   healthy 3
 }
 
@@ -103,7 +103,7 @@ restore_under_the_same_names() {
 }
 
 save_idle_pods() {
-  helm install synod "$CHART" --set archiver.enabled=true
+  helm install synod "$CHART" --set archiver.enabled=true,allowOpen=true
   all_idle 'its volume is a copy'
   kubectl set env statefulset synod STOPPED=1
   kubectl delete pod synod-0
@@ -124,7 +124,7 @@ rescue_a_copy() {
   inside clones save_idle_pods
   kubectl delete namespace clones --wait=false
   mv ../clones/backup .
-  touch values.yaml
+  echo 'allowOpen: true' >values.yaml
   guide "$RESTORE 2"
   guide "$RESTORE 4"
   finish_restore
@@ -177,7 +177,7 @@ save_every_volume() {
 }
 
 upgrade_only_the_chart() {
-  guide 'Upgrade and scale 1' 's/$/ --timeout 14m/'
+  guide 'Upgrade and scale 1' 's/$/ --timeout 14m --set allowOpen=true/'
   healthy 3
   runs_image last
   for pod in synod-{0,1,2}; do

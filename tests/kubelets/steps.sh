@@ -29,7 +29,7 @@ set_values() { guide 'Upgrade and scale 1' "s|\$| --timeout 14m --set $1|"; }
 # ---- Installs, upgrades and machines
 
 install_new() {
-  guide 'Running on Kubernetes 1' '/^docker/d; s/REGISTRY/local/; s/--wait /&--timeout 14m /'
+  helm install synod "$CHART" --wait --wait-for-jobs --timeout 14m --set image.repository=local/synod,allowOpen=true
   healthy 3
 }
 
@@ -39,7 +39,9 @@ install_last() {
 }
 
 upgrade() {
-  set_values image.repository=local/synod
+  local open=true
+  [ -z "${SYNOD_CACERT:-}" ] || open=false
+  set_values image.repository=local/synod,allowOpen=$open
   healthy 3
   runs_image local
 }
@@ -122,6 +124,12 @@ use_tls() {
 
 tls_secret() { secret "$1" --from-file "tls.crt=certs/$1.crt,tls.key=certs/$1.key,ca.crt=certs/ca.crt"; }
 
+install_as_the_guide() {
+  guide 'Running on Kubernetes 1' "/^docker/d; s/REGISTRY/local/; s/default/$NAMESPACE/g; s/--wait /&--timeout 14m /"
+  healthy 3
+  refused certificate env -u SYNOD_CERT -u SYNOD_KEY synod put a 1
+}
+
 install_last_secure() {
   tls_secret node-synod
   tls_secret user-root
@@ -188,7 +196,7 @@ move_in_from_etcd() {
   etcdctl --endpoints $url put moved new
   etcdctl --endpoints $url snapshot save backup
   kill $!
-  echo 'auth: {rootSecret: password}' >values.yaml
+  echo '{allowOpen: true, auth: {rootSecret: password}}' >values.yaml
   guide "$RESTORE 2"
   guide "$RESTORE 4" 's/--node/--keep-history &/'
   finish_restore

@@ -8,6 +8,12 @@ plain() {
   steps install_last upgrade rollback reinstall delete_all_pods lose_a_volume
 }
 
+first() {
+  use_tls
+  steps install_as_the_guide
+  uninstall >/dev/null
+}
+
 secure() {
   use_auth
   use_tls
@@ -37,7 +43,7 @@ displaced() {
 
 # These mostly wait, so they run side by side, each in a namespace of its own.
 running=()
-for story in plain secure moved copied displaced; do
+for story in first plain secure moved copied displaced; do
   (
     use $story
     $story

@@ -26,6 +26,10 @@ config:
   limits:
     history_keep_ms: 1h
 
+# A release needs tls.secret, and either tls.clientSecret or auth.rootSecret. With true it needs none,
+# and every pod of the Kubernetes cluster may be able to read and change all keys.
+allowOpen: false
+
 tls:
   # A Secret with tls.crt, tls.key and ca.crt turns on TLS for clients. The certificate must name
   # NAME.NAMESPACE.svc and *.NAME-peers.NAMESPACE.svc.

@@ -50,12 +50,19 @@ cluster.members: {{ toJson $members }}
 {{- if and .Values.tls.clientSecret (not .Values.tls.secret) }}{{ fail "tls.clientSecret needs tls.secret" }}{{ end -}}
 {{- if and .Values.tls.separateIssuers (not .Values.tls.clientSecret) }}{{ fail "tls.separateIssuers needs tls.clientSecret" }}{{ end -}}
 {{- if and .Values.auth.users (not .Values.auth.rootSecret) }}{{ fail "auth.users needs auth.rootSecret" }}{{ end -}}
+{{- $optional := contains "client_certs: optional" (toYaml .Values.config) -}}
+{{- $login := or .Values.auth.rootSecret (and .Values.tls.clientSecret (not $optional)) -}}
+{{- if not (or .Values.allowOpen (and .Values.tls.secret $login)) -}}
+{{- fail "without TLS and a login, every pod could read and change the keys; set tls.secret, and tls.clientSecret or auth.rootSecret (docs/guide/kubernetes.md); to serve everybody, or to keep the clients of a release without TLS, add --set allowOpen=true" -}}
+{{- end -}}
 {{- $own := dict "cluster" (dict "name" (include "synod.name" .)) "node" (dict
       "data_dir" "/var/lib/synod/data"
       "listen_peer" "0.0.0.0:2380" "listen_client" "0.0.0.0:2379" "listen_metrics" "0.0.0.0:2381") -}}
 {{- if .Values.tls.secret -}}
 {{- $_ := set $own "tls" (dict "cert" "/etc/synod-tls/tls.crt" "key" "/etc/synod-tls/tls.key") -}}
 {{- if .Values.tls.clientSecret }}{{ $_ := set $own.tls "ca" "/etc/synod-tls/ca.crt" }}{{ end -}}
+{{- /* Users are off until the setup job has run, and the members must start before that. */ -}}
+{{- if not .Values.tls.clientSecret }}{{ $_ := set $own.tls "client_certs" "optional" }}{{ end -}}
 {{- if .Values.tls.separateIssuers }}{{ $_ := set $own.tls "ca" "/etc/synod-client/ca.crt" }}{{ end -}}
 {{- end -}}
 {{- $settings := mergeOverwrite (deepCopy (.Values.config | default dict)) $own -}}
@@ -115,6 +122,9 @@ fills in the namespace, so that even 'kubectl exec' in a copied pod does not rea
 - {name: SYNOD_USER, value: root}
 - name: SYNOD_PASSWORD
   valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password, optional: {{ hasKey $ "optional" }}}}
+{{- end }}
+{{- if .Values.allowOpen }}
+- {name: SYNOD_ALLOW_OPEN, value: "1"}
 {{- end }}
 - {name: NAME, value: {{ include "synod.name" . | quote }}}
 - {name: DOMAIN, value: "{{ include "synod.name" . }}-peers.$(NAMESPACE).svc"}
