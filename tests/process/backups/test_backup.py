@@ -416,19 +416,8 @@ def test_a_token_of_the_old_cluster_is_refused():
         assert "invalid auth token" in curl(c[1], "kv/range", token, key="YQ==")["message"]
 
 
-# The page's watch runs until Ctrl-C.
-FIND_THE_DELETE = f"""\
-you$ synod del greeting
-you$ {blocks("docs/guide/backup.md", "sh")[0].strip()} >found & disown
-you$ cat found   # repeat until it shows "greeting"
-[3,"greeting"]
-"""
-
-
 def test_the_commands_of_the_page():
     with console() as run:
         run(CLUSTER)
         for block in blocks("docs/guide/backup.md"):
-            if "would revert" in block:
-                run(FIND_THE_DELETE)
             run(block)

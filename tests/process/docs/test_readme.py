@@ -91,6 +91,8 @@ def test_start_a_cluster_and_break_it(terminal, engine, nodes):
         starting = {
             "in another terminal": ({OK}, "^OK\n$"),
             "or 'etcdctl get greeting', if you have it": ({OK}, "hello\n$"),
+            "lists its changes, each with its revision": ({OK}, '^2 +create "greeting" = "hello"\n$'),
+            "previews taking revision 2 back; --yes does it": ({OK}, '^delete "greeting", now "hello"\nwould undo'),
             "shows the members and the leader": ({OK}, "(?s)n1.*n2.*n3.*" + ("leader" if engine != "paxos" else "")),
         }
         breaking = {
