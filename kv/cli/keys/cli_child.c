@@ -6,6 +6,7 @@
 #include "kv/cli/keys/cli_child.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -22,12 +23,17 @@
 
 enum { VALUE_MAX = 64 * 1024, CANNOT_RUN = 126, NOT_FOUND = 127 };
 
+/* What the owner says about the signals that it has received. */
+enum report { REPORT_PENDING, REPORT_NO_SIGNAL, REPORT_SIGNAL };
+
 /* In memory that we share with the guard. SIGCHLD tells the guard to look at it again. */
 struct cli_guard {
     pid_t owner;
     pid_t pid;
     uint64_t grace_ms;
     _Atomic uint64_t deadline_ms;
+    _Atomic bool ended; /* The command has ended, and the guard waits for the report. */
+    _Atomic enum report report;
     bool expired; /* the guard sets it; we read it after its end */
 };
 
@@ -83,8 +89,9 @@ static int cannot_run(const struct cli_child *child)
     return reason == ENOENT ? NOT_FOUND : CANNOT_RUN;
 }
 
-/* As fork. The command dies with the caller. */
-static pid_t spawn(const struct cli_child *child, int input)
+/* As fork. The command dies with the caller. If `gate` is a pipe and not NULL, the command starts
+ * only when the caller has closed it. */
+static pid_t spawn(const struct cli_child *child, int input, const int *gate)
 {
     sigset_t none;
     pid_t parent = getpid();
@@ -93,6 +100,13 @@ static pid_t spawn(const struct cli_child *child, int input)
         return pid;
     }
     (void) prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (gate != NULL) {
+        char nothing;
+        (void) close(gate[1]);
+        if (TEMP_FAILURE_RETRY(read(gate[0], &nothing, 1)) != 0) {
+            _exit(cannot_run(child));
+        }
+    }
     if (getppid() != parent) {
         _exit(CANNOT_RUN);
     }
@@ -132,7 +146,7 @@ int cli_child_run(const struct cli_child *child, struct bytes input)
         return cannot_run(child);
     }
     bool written = input.size == 0 || pwrite(fd, input.data, input.size, 0) == (ssize_t) input.size;
-    pid_t pid = written ? spawn(child, fd) : -1;
+    pid_t pid = written ? spawn(child, fd, NULL) : -1;
     int status = pid < 0 ? cannot_run(child) : wait_for(pid);
     (void) close(fd);
     return status;
@@ -160,14 +174,34 @@ static void kill_descendants(void)
     } while (killed && wait(NULL) > 0);
 }
 
+/* Waits for a signal, but at most CLI_NAP_MS or until that time. Returns what sigtimedwait does. */
+static int nap(const sigset_t *signals, uint64_t until_ms, siginfo_t *info)
+{
+    const uint64_t ms = u64_min(until_ms - u64_min(until_ms, cli_boot_ms()), CLI_NAP_MS);
+    const struct timespec left = {(time_t) (ms / 1000), (int32_t) (ms % 1000) * 1000000};
+    return sigtimedwait(signals, info, &left);
+}
+
+/* Returns whether a signal may have ended the command. The guard is outside the process group, so
+ * it has to ask the owner, who has received the same Ctrl-C. No report in time counts as yes. */
+static bool was_signaled(struct cli_guard *g, const sigset_t *signals)
+{
+    const uint64_t until_ms = g->deadline_ms + g->grace_ms;
+    g->ended = true;
+    (void) kill(g->owner, SIGCHLD);
+    while (g->report == REPORT_PENDING && getppid() == g->owner && cli_boot_ms() < until_ms) {
+        (void) nap(signals, until_ms, NULL);
+    }
+    return g->report != REPORT_NO_SIGNAL;
+}
+
 /* Returns when the command has ended or has to be killed. True if it ended unasked. */
 static bool supervise(struct cli_guard *g, pid_t command, const sigset_t *signals)
 {
-    bool asked = false;
     uint64_t until_ms = 0;
     while (getppid() == g->owner) {
         if (has_ended(command)) {
-            return !asked && !g->expired;
+            return !g->expired && !was_signaled(g, signals);
         }
         uint64_t now = cli_boot_ms();
         if (!g->expired) {
@@ -181,14 +215,11 @@ static bool supervise(struct cli_guard *g, pid_t command, const sigset_t *signal
         if (now >= until_ms) {
             break;
         }
-        uint64_t ms = u64_min(until_ms - now, CLI_NAP_MS);
-        const struct timespec left = {(time_t) (ms / 1000), (int32_t) (ms % 1000) * 1000000};
         siginfo_t info;
-        int number = sigtimedwait(signals, &info, &left);
+        int number = nap(signals, until_ms, &info);
         if (number > 0 && number != SIGCHLD && info.si_pid == g->owner) {
             (void) kill(command, number);
         }
-        asked |= number == SIGINT || number == SIGTERM || number == SIGHUP || number == SIGQUIT;
     }
     return false;
 }
@@ -197,7 +228,7 @@ static int guard_main(struct cli_guard *g, const struct cli_child *child)
 {
     sigset_t all;
     (void) sigfillset(&all);
-    (void) sigprocmask(SIG_SETMASK, &all, NULL); /* Ctrl-Z must not stop the guard */
+    (void) sigprocmask(SIG_SETMASK, &all, NULL); /* no signal must stop the guard */
     (void) prctl(PR_SET_NAME, "lock-guard");     /* nor `killall synod` end it */
     (void) prctl(PR_SET_PDEATHSIG, SIGCHLD);
     (void) prctl(PR_SET_CHILD_SUBREAPER, 1);
@@ -205,10 +236,16 @@ static int guard_main(struct cli_guard *g, const struct cli_child *child)
         g->expired = true;
         return CANNOT_RUN;
     }
-    pid_t command = spawn(child, STDIN_FILENO);
+    int gate[2];
+    pid_t command = pipe2(gate, O_CLOEXEC) == 0 ? spawn(child, STDIN_FILENO, gate) : -1;
     if (command < 0) {
         return cannot_run(child);
     }
+    /* The command stays in the owner's process group, and the guard leaves it before the command
+     * starts. A new group in the same session would change whether job control calls the owner's
+     * group orphaned. */
+    (void) setsid();
+    (void) close(gate[1]);
     libc_close_range(STDERR_FILENO + 1, INT_MAX); /* the owner's connections */
     bool unasked = supervise(g, command, &all);
     if (!has_ended(command) && kill(command, SIGKILL) != 0) {
@@ -260,11 +297,13 @@ void cli_guard_signal(const struct cli_guard *g, int number)
 
 bool cli_guard_ended(const struct cli_guard *g)
 {
-    return has_ended(g->pid);
+    return g->ended || has_ended(g->pid);
 }
 
-bool cli_guard_finish(struct cli_guard *g, int *ret_status)
+bool cli_guard_finish(struct cli_guard *g, bool signaled, int *ret_status)
 {
+    g->report = signaled ? REPORT_SIGNAL : REPORT_NO_SIGNAL;
+    cli_guard_signal(g, SIGCHLD);
     *ret_status = wait_for(g->pid);
     bool in_time = !g->expired;
     (void) munmap(g, sizeof *g);

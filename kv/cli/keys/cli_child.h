@@ -34,7 +34,7 @@ int cli_child_run(const struct cli_child *child, struct bytes input);
  * A guard is a process between us and a command that must end in time even if we are killed or
  * stopped. At the deadline it sends the command SIGTERM, and SIGKILL after a grace period. When we
  * die it sends SIGKILL at once. If a signal was involved, it also kills all that the command leaves
- * behind.
+ * behind. It has its own session, so it survives a SIGKILL or SIGSTOP for our process group.
  */
 struct cli_guard;
 
@@ -60,7 +60,8 @@ void cli_guard_signal(const struct cli_guard *g, int number);
 
 bool cli_guard_ended(const struct cli_guard *g);
 
-/* Waits for the command and frees the guard. False if the deadline came first. */
-bool cli_guard_finish(struct cli_guard *g, int *ret_status);
+/* Waits for the command and frees the guard. False if the deadline came first. `signaled` says
+ * whether we have received a signal to end, so take the pending ones first. */
+bool cli_guard_finish(struct cli_guard *g, bool signaled, int *ret_status);
 
 #endif

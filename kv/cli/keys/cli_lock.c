@@ -24,6 +24,7 @@
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/keys/cli_child.h"
 #include "kv/cli/keys/lease_id.h"
+#include "kv/cli/keys/lock_key.h"
 #include "kv/cli/retry_reasons.h"
 #include "net/http/grpc.h"
 #include "proto/election.pb-c.h"
@@ -33,7 +34,7 @@
 
 #define TTL_DEFAULT_S 10
 
-enum { RENEW_MAX_MS = 2000 };
+enum { RENEW_MAX_MS = 2000, QUEUE_PAGE_KEYS = 16 };
 
 struct lock {
     struct cli *cli;
@@ -304,6 +305,45 @@ static void on_turn(void *ctx, const struct client_result *result)
     client_blocking_wake(l->cli->client);
 }
 
+/* Returns a read of the queue's first keys, in the order of their turns. */
+static struct Api__RangeRequest queue_request(const struct lock *l, int64_t limit)
+{
+    struct Api__RangeRequest request = API__RANGE_REQUEST__INIT;
+    request.key = PB_DATA(bytes_str(cli_format(l->cli, "%s/", l->name)));
+    request.range_end = PB_DATA(bytes_str(cli_format(l->cli, "%s%c", l->name, '/' + 1)));
+    request.sort_target = API__RANGE_REQUEST__SORT_TARGET__CREATE;
+    request.sort_order = API__RANGE_REQUEST__SORT_ORDER__ASCEND;
+    request.limit = limit;
+    return request;
+}
+
+/* Reads the next page of the queue, and sets l->code if an ordinary key is ahead of ours. Returns
+ * whether no further page is needed. */
+static bool check_queue(struct lock *l, int32_t endpoint, struct Api__RangeRequest *page)
+{
+    const struct client_request call = {.path = CLIENT_RANGE,
+                                        .timeout_ms = timeout_ms(l, cli_boot_ms() + l->ttl_ms / 4),
+                                        .endpoint = endpoint};
+    const struct client_result result = ask(l, call, &page->base);
+    const struct Api__RangeResponse *range =
+        cli_decode(l->cli, &result, &api__range_response__descriptor);
+    for (size_t i = 0; range != NULL && i < range->n_kvs && l->queued; i++) {
+        const struct Api__KeyValue *kv = range->kvs[i];
+        l->code = lock_key_check(l->cli, kv);
+        if (l->code != CLI_OK || kv->lease == l->lease) {
+            return true;
+        }
+        const char *key = cli_format(l->cli, "%.*s", (int) kv->key.len, (char *) kv->key.data);
+        if (strstr(key, cli_format(l->cli, "/%" PRIx64, kv->lease)) == NULL) {
+            cli_note("synod %s: waiting until the lease of '%s' ends, although the key is not "
+                     "named after it, as a client's would be",
+                     l->cli->command->name, key);
+        }
+        page->min_create_revision = kv->create_revision + 1;
+    }
+    return false;
+}
+
 /* Once --wait is over, this sets l->code, unless nobody is ahead of us. So even the shortest wait
  * gets a lock that is free. */
 static void check_wait(struct lock *l)
@@ -315,19 +355,16 @@ static void check_wait(struct lock *l)
     const struct client_request call = {.path = CLIENT_RANGE,
                                         .timeout_ms = timeout_ms(l, until_ms),
                                         .endpoint = CLIENT_ANY};
-    struct Api__RangeRequest oldest = API__RANGE_REQUEST__INIT;
-    oldest.key = PB_DATA(bytes_str(cli_format(l->cli, "%s/", l->name)));
-    oldest.range_end = PB_DATA(bytes_str(cli_format(l->cli, "%s%c", l->name, '/' + 1)));
-    oldest.sort_target = API__RANGE_REQUEST__SORT_TARGET__CREATE;
-    oldest.sort_order = API__RANGE_REQUEST__SORT_ORDER__ASCEND;
-    oldest.limit = 1;
+    const struct Api__RangeRequest oldest = queue_request(l, 1);
     const struct client_result result = ask(l, call, &oldest.base);
     const struct Api__RangeResponse *range =
         cli_decode(l->cli, &result, &api__range_response__descriptor);
     if (l->key.size > 0 || l->code != CLI_OK) {
         return; /* The Lock or Campaign call has ended meanwhile. */
     }
-    if (range != NULL && range->n_kvs > 0 && range->kvs[0]->lease != l->lease) {
+    if (range != NULL && range->n_kvs > 0 && range->kvs[0]->lease == 0) {
+        l->code = lock_key_check(l->cli, range->kvs[0]);
+    } else if (range != NULL && range->n_kvs > 0 && range->kvs[0]->lease != l->lease) {
         l->code = cli_fail(l->cli, CLI_REFUSED, "gave up waiting for '%s': another client holds it",
                            l->name);
     } else if (range == NULL || ms_until(until_ms) == 0) {
@@ -358,11 +395,18 @@ static void queue_at(struct lock *l, int32_t endpoint)
     uint64_t call = client_call(client, &request);
     blob_unref(request.message);
     l->queued = true;
+    struct Api__RangeRequest page = queue_request(l, QUEUE_PAGE_KEYS);
+    bool checked = false;
+    uint64_t pause_ms = CLI_RETRY_MS; /* A free lock is ours sooner, and then needs no check. */
     do {
-        rest(l, u64_min(ms_until(renewal_ms(l)), u64_max(ms_until(l->give_up_ms), CLI_RETRY_MS)));
+        rest(l, u64_min(ms_until(renewal_ms(l)), pause_ms));
         if (l->queued) {
             check_wait(l);
         }
+        if (l->queued && l->signal == 0 && l->code == CLI_OK && !checked) {
+            checked = check_queue(l, endpoint, &page);
+        }
+        pause_ms = u64_max(ms_until(l->give_up_ms), CLI_RETRY_MS);
     } while (l->queued && l->signal == 0 && l->code == CLI_OK && renew(l, endpoint) && l->queued);
     client_cancel(client, call);
 }
@@ -449,7 +493,8 @@ static int hold_for_command(struct lock *l, const struct Api__RangeResponse *hel
     }
     hold(l);
     cli_guard_move(l->guard, u64_min(cli_boot_ms(), deadline_ms(l)));
-    return cli_guard_finish(l->guard, &status) ? status : fail_lost(l);
+    rest(l, 0); /* A Ctrl-C that has ended the command may still be pending. */
+    return cli_guard_finish(l->guard, l->signal != 0, &status) ? status : fail_lost(l);
 }
 
 static int hold_until_signal(struct lock *l, const struct Api__RangeResponse *held)
@@ -530,10 +575,10 @@ const struct cli_command cli_lock = {
         "Without COMMAND, prints the lock's key. --wait limits the wait, --timeout a request.\n"
         "Forwards SIGINT, SIGTERM, SIGHUP and SIGQUIT, and then kills any processes that the\n"
         "command leaves behind. If a node fails, holders keep their locks and its waiters queue\n"
-        "again. Every key under NAME/ counts as a waiter, so don't store data there.\n\n"
+        "again. Keys under NAME/ form the queue. One without a lease makes synod exit with 1.\n\n"
         "If synod cannot renew the lease, the command gets SIGTERM at 80% of the TTL. At 90% it\n"
         "is killed with all its children, and synod exits with 4. The command is also stopped if\n"
-        "synod is killed, or finds the key deleted (exit code 1).\n\n"
+        "synod or its process group is killed, or it finds the key deleted (exit code 1).\n\n"
         "A second process, lock-guard, enforces this. If that is killed, the command's children\n"
         "keep running, and after a suspend the command runs briefly before it is killed. So pass\n"
         "SYNOD_LOCK_REV, which increases with each holder, to the resource as a fencing token.\n"
@@ -550,7 +595,16 @@ const struct cli_command cli_lock = {
 
 static int run_elect(struct cli *cli, const struct cli_args *args)
 {
-    struct lock l = {.cli = cli, .value = args->words_count > 1 ? args->words[1] : NULL};
+    struct lock l = {.cli = cli,
+                     .value = args->words_count > 1 ? args->words[1] : NULL,
+                     .command = args->words_count > 2 ? args->words + 2 : NULL};
+    const uint32_t before_dashes = args->words_count - args->literal_count;
+    const bool may_be_command = before_dashes == 1 && l.value != NULL && l.value[0] != '-';
+    if (may_be_command || (l.command != NULL && before_dashes != 2)) {
+        return cli_fail(cli, CLI_USAGE,
+                        "nothing was run, because it is unclear which word is VALUE; give NAME "
+                        "VALUE or -- NAME VALUE, or to run a command, NAME VALUE -- COMMAND");
+    }
     if (args->values[F_LISTEN].set == (l.value != NULL)) {
         return cli_fail(cli, CLI_USAGE, "give either a VALUE to campaign with, or --listen");
     }
@@ -564,13 +618,17 @@ const struct cli_command cli_elect = {
     .group = "Leases and locks",
     .name = "elect",
     .takes_value = true,
-    CLI_WORDS("NAME [VALUE]", 1, 2, WORD_TEXT),
+    .runs_command = true,
+    CLI_WORDS("NAME [VALUE [-- COMMAND...]]", 1, WORDS_ANY, WORD_TEXT),
     .summary = "campaign in an election, or observe its leader",
     .description =
         "Waits until it is elected, prints its key and VALUE, and resigns on Ctrl-C or SIGTERM.\n"
         "If it cannot renew its lease, it exits with 4 before another candidate can lead. It\n"
-        "exits with 1 if it finds its key deleted.\n",
+        "exits with 1 if it finds its key deleted, or a key without a lease under NAME/.\n\n"
+        "With COMMAND, it prints nothing, runs COMMAND while it leads, and then resigns. Signals,\n"
+        "exit codes and variables are as in 'synod help lock'.\n",
     .examples = "  synod elect scheduler 10.0.0.7:8080\n"
+                "  synod elect scheduler $(hostname) -- ./scheduler.sh\n"
                 "  synod elect scheduler --listen\n",
     CLI_FLAGS(flags),
     .client = true,

@@ -14,6 +14,7 @@
 #include "base/text/json.h"
 #include "kv/cli/cli_internal.h"
 #include "kv/cli/keys/cli_child.h"
+#include "kv/cli/keys/lock_key.h"
 #include "kv/cli/retry_reasons.h"
 #include "net/http/grpc.h"
 #include "proto/election.pb-c.h"
@@ -238,6 +239,10 @@ static int on_leader(struct stream *s, const void *answer)
     const struct Api__LeaderResponse *leader = answer;
     if (leader->kv == NULL || leader->kv->mod_revision == l->printed) {
         return CLI_OK;
+    }
+    const int code = lock_key_check(s->cli, leader->kv);
+    if (code != CLI_OK) {
+        return code;
     }
     l->printed = leader->kv->mod_revision;
     if (s->cli->json) {

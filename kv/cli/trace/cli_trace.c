@@ -66,6 +66,7 @@ static int follow(struct trace_reader *r, struct cli_guard *command, uint64_t fo
     int code = CLI_OK;
     while (command != NULL || cli_now_ms() < end_ms) {
         trace_reader_poll(r);
+        const bool ended = command != NULL && cli_guard_ended(command);
         const int number = sigtimedwait(signals, NULL, &(struct timespec) {0});
         if (number > 0) {
             end_ms = 0;
@@ -74,8 +75,9 @@ static int follow(struct trace_reader *r, struct cli_guard *command, uint64_t fo
         if (number > 0 && command != NULL) {
             cli_guard_signal(command, number);
         }
-        if (command != NULL && cli_guard_ended(command)) {
-            (void) cli_guard_finish(command, &code); /* It has no deadline to miss. */
+        if (ended) {
+            const bool signaled = code != CLI_OK;
+            (void) cli_guard_finish(command, signaled, &code); /* It has no deadline to miss. */
             command = NULL;
             command_ends_trace = cli_now_ms() >= end_ms;
         }

@@ -29,11 +29,11 @@ STUBBORN = ["sh", "-c", "trap 'echo TERM' TERM; (setsid sleep 99 & echo $!; wait
 class Job:
     """A command that runs in the background, at most as long as its cluster."""
 
-    def __init__(self, c, *args, program=SYNOD, stdout=None, at=None):
+    def __init__(self, c, *args, program=SYNOD, stdout=None, at=None, **more):
         self.out = c.jobs.enter_context(tempfile.TemporaryFile())
         self.process = c.jobs.enter_context(subprocess.Popen(
             [program, "--endpoints", at or ",".join(c.endpoints), *args], stdin=subprocess.DEVNULL,
-            stdout=stdout or self.out, stderr=subprocess.PIPE))
+            stdout=stdout or self.out, stderr=subprocess.PIPE, **more))
         c.jobs.callback(self.process.kill)
 
     def printed(self):
@@ -243,12 +243,75 @@ def test_lock_leaves_the_terminal_to_its_command():
         if pid == 0:
             signal.signal(signal.SIGINT, signal.SIG_DFL)
             os.execv(SYNOD, [SYNOD, "lock", "l", "--endpoints", c[1].endpoint, "--", "sh", "-c",
-                             "trap 'exit 9' INT; read x; echo got $x; while :; do :; done"])
+                             ("trap 'exit 9' INT; read x; setsid sleep 99 & echo got $x; echo $!;"
+                              "while :; do :; done")])
         with open(terminal, "r+b", buffering=0) as f:
             f.write(b"it\n")
             assert b"got it\r\n" in f
+            left_behind = int(f.readline())
             f.write(b"\x03")
             assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 9
+        assert not alive(left_behind)
+
+
+def test_a_command_that_ends_by_itself_may_leave_a_daemon():
+    with cluster() as c:
+        pid = int(run(c, "lock", "l", "--", "sh", "-c", "sleep 99 >&- 2>&- & echo $!").stdout)
+        with open(f"/proc/{pid}/stat") as f:
+            assert f.read().split()[2] != "Z"
+        os.kill(pid, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("words", ["lock l", "elect e v"])
+def test_a_sigkill_for_the_whole_process_group_leaves_no_child(words):
+    with cluster() as c:
+        script = "setsid sh -c 'echo $$; exec sleep 99' 2>&- & wait"
+        job = Job(c, *words.split(), "--ttl=1h", "--", "sh", "-c", script, start_new_session=True)
+        pid, = job.lines(1)
+        os.killpg(job.process.pid, signal.SIGKILL)
+        job.ends(-signal.SIGKILL)  # This also waits for the guard, which shares stderr.
+        assert not alive(pid)
+
+
+@pytest.mark.parametrize("words", ["lock s -- echo ran", "lock s --wait=0", "elect s v", "elect s --listen"])
+def test_an_ordinary_key_in_the_queue_is_named(words):
+    with cluster() as c:
+        c.put("s/pears", "12")
+        said(run(c, *words.split()), REFUSED, "'s/pears' is an ordinary key")
+        assert answer(c, "get", "--prefix", "s/")["count"] == 1 and "leases" not in answer(c, "lease", "list")
+
+
+def test_an_ordinary_key_is_found_behind_other_clients_and_harmless_behind_us():
+    with cluster() as c:
+        lease = answer(c, "lease", "grant", "600")["ID"]
+        puts = "".join(f"put s/{i}/{lease:x} v --lease={lease:x}\n" for i in range(20))
+        assert c.cli("txn", stdin=f"\n{puts}").returncode == OK
+        said(run(c, "put", "s/cached", "1", f"--lease={lease:x}"), OK)
+        early = Job(c, "lock", "s", "--ttl=1h", "--", "true")
+        wait_queue(c, "s/", 22)
+        c.put("s/pears", "12")
+        Job(c, "lock", "s", "--ttl=1h").ends(REFUSED, "'s/pears' is an ordinary key")
+        assert b"the lease of 's/cached'" in early.process.stderr.readline()
+        said(run(c, "lease", "revoke", f"{lease:x}"), OK)
+        early.ends(OK)
+
+
+def test_elect_runs_its_command_only_while_it_leads():
+    with cluster() as c:
+        first = Job(c, "elect", "e", "ada", "--", *STUBBORN)
+        pid, = first.lines(1)
+        second = Job(c, "elect", "e", "bob", "--", "sh", "-c", 'echo $SYNOD_LOCK_KEY "$@"; exit 9', "-", "--ttl", "-h")
+        wait_queue(c, "e/", 2)
+        key, value = Job(c, "elect", "e", "--listen").lines(2)
+        assert value == "ada" and not second.printed()
+        said(run(c, "del", key), OK)
+        first.ends(REFUSED, "stopped the command")
+        second.ends(9)
+        own_key, *flags = second.lines(1)[0].split()
+        assert own_key.startswith("e/") and flags == ["--ttl", "-h"]
+        assert not alive(pid) and "leases" not in answer(c, "lease", "list")
+        assert Job(c, "elect", "dash", "--", "-5").lines(2)[1] == "-5"
+        assert Job(c, "elect", "--", "plain", "word").lines(2)[1] == "word"
 
 
 def take_over(c, name, pid, ttl):

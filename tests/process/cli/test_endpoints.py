@@ -154,7 +154,7 @@ def test_a_watch_leaves_a_node_that_dies_during_its_check(table, tmp_path):
 
 
 def test_a_queued_lock_leaves_a_node_that_dies_during_a_keep_alive(table, tmp_path):
-    table.direct("put", "queue/holder", "")
+    table.direct("put", "queue/holder", "", "--lease", table.lease)
     with (
         endpoints(table.c, [{}, {}]) as proxies,
         running(tmp_path, "lock", "queue", "--ttl=3600", names(proxies), *NO_TIMEOUT) as printed,

@@ -57,6 +57,15 @@ def test_a_lock_takes_no_word_from_its_command(c, tmp_path, words, taken):
     assert not (tmp_path / "ran").exists()
 
 
+@pytest.mark.parametrize("words", ["-- JOB", "-- JOB x", "me JOB", "me JOB -- x", "me JOB -h", "-l -- me JOB"])
+def test_elect_runs_no_word_that_may_be_its_value(c, tmp_path, words):
+    job = tmp_path / "job"
+    job.write_text(f"#!/bin/sh\ntouch {tmp_path}/ran\n")
+    job.chmod(0o755)
+    said(run(c, f"elect e {words}".replace("JOB", str(job))), USAGE, "nothing was run")
+    assert not (tmp_path / "ran").exists()
+
+
 def changes(c, words):
     """Yields the result of each command that changes keys, for this range and a fresh key m."""
     for line in f"del {words}", "txn", f"revert --revision 1 --yes {words}":
