@@ -10,7 +10,7 @@ enum {
     ATTEMPTS = 5,            /* Each starts from the whole tape, and may end in another story. */
     FAILED_EDITS_MAX = 2000, /* An attempt ends after this many edits in a row without a gain. */
     FAILED_EDITS_PER_STEP = 200, /* A short tape has few edits, so its limit is lower. */
-    WORK_MAX = 3000000,          /* All attempts together play at most about this many steps. */
+    FIRST_WORK_MAX = 20000000,   /* The first attempt plays at most about this many steps. */
     WORK_OF_START = 20,          /* Starting the nodes counts as this many steps. */
     PLAIN_VOTERS = 3,
 };
@@ -279,10 +279,10 @@ static uint64_t failed_edits_max(const struct tape *t)
     return u64_min(FAILED_EDITS_MAX, FAILED_EDITS_PER_STEP * ((uint64_t) t->count + 1));
 }
 
-static void attempt(struct shrinker *s, struct tape *t)
+static void attempt(struct shrinker *s, struct tape *t, uint64_t work_max)
 {
     uint64_t cost = tape_cost(t);
-    for (uint32_t failed = 0; failed < failed_edits_max(t) && s->work < WORK_MAX; failed++) {
+    for (uint32_t failed = 0; failed < failed_edits_max(t) && s->work < work_max; failed++) {
         try_edits(s, t);
         uint64_t new_cost = tape_cost(&s->played);
         if (new_cost < cost) {
@@ -295,7 +295,7 @@ static void attempt(struct shrinker *s, struct tape *t)
     }
 }
 
-void shrink_tape(struct tape *t)
+void shrink_tape(struct tape *t, uint64_t work_max)
 {
     ASSERT(tape_red(t));
     struct shrinker s = {0};
@@ -305,7 +305,7 @@ void shrink_tape(struct tape *t)
     tape_copy(&whole, t);
     for (uint32_t i = 0; i < ATTEMPTS && tape_cost(t) > 0; i++) {
         tape_copy(&shrunk, &whole);
-        attempt(&s, &shrunk);
+        attempt(&s, &shrunk, i == 0 ? FIRST_WORK_MAX : work_max);
         if (tape_cost(&shrunk) < tape_cost(t)) {
             tape_copy(t, &shrunk);
         }

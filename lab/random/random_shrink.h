@@ -12,8 +12,13 @@
 
 #include "lab/random/random_tape.h"
 
-/* Replaces a red tape, which the player has written, by the best one that it finds. */
-void shrink_tape(struct tape *t);
+enum { SHRINK_WORK_MAX = 3000000 };
+
+/* Replaces a red tape, which the player has written, by the best one that it finds. It stops
+ * looking for a better story when it has played about work_max steps. The first story may take
+ * longer: each edit plays the whole tape, so a long tape can use up that work before it has lost
+ * half its steps. */
+void shrink_tape(struct tape *t, uint64_t work_max);
 
 /* Makes one of the shrinker's edits. */
 void shrink_edit(struct tape *t, struct rng *rng);

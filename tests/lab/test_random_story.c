@@ -190,6 +190,24 @@ TEST(test_story_of_a_stale_read_is_short_and_repeatable)
     assert_string_equal(story, again);
 }
 
+TEST(test_story_is_short_even_if_the_first_attempt_needs_all_the_work)
+{
+    struct engine_ops broken = *engine;
+    broken.read = read_locally;
+    struct tape recorded = {0};
+    struct tape tape = {0};
+    for (uint64_t seed = 1; seed <= SEEDS && !(tape_red(&tape) && tape.count > 30); seed++) {
+        tape_release(&recorded);
+        random_record(&broken, seed, &recorded);
+        player_play(&recorded, (struct player_options) {0}, &tape);
+    }
+    assert_true(tape_red(&tape) && tape.count > 30);
+    shrink_tape(&tape, 1);
+    assert_in_range(tape.count, 1, 15);
+    tape_release(&tape);
+    tape_release(&recorded);
+}
+
 static int assert_an_empty_log(struct engine *e, uint64_t ctx)
 {
     ASSERT(log_commit(e->log) == 0);
