@@ -6,6 +6,7 @@
 #include "lab/check/observer.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -159,6 +160,27 @@ bool observer_fail(struct observer *o, const char *property, const struct obs_no
     return false;
 }
 
+bool observer_fail_quorum(struct observer *o, const char *property, const struct obs_node *n,
+                          struct log_pos where, const char *what, uint32_t ranks, const char *done)
+{
+    struct membership nodes = {0};
+    for (uint32_t i = 0; i < o->era->voters.count; i++) {
+        if ((ranks >> i & 1) != 0) {
+            nodes.ids[nodes.count++] = o->era->voters.ids[i];
+        }
+    }
+    const char *who = "no node";
+    if (nodes.count > 0) {
+        who = nodes.count == 1 ? "only node " : "only nodes ";
+    }
+    char ids[MEMBERSHIP_TEXT_SIZE];
+    char text[TEXT_MAX + MEMBERSHIP_TEXT_SIZE];
+    (void) snprintf(text, sizeof text, "%s: a quorum is %u of %u, and %s%s %s %s", what,
+                    o->era->quorum, o->era->voters.count, who, membership_text(&nodes, ids),
+                    nodes.count > 1 ? "have" : "has", done);
+    return observer_fail(o, property, n, where, text, at(0, 0));
+}
+
 struct obs_node *observer_node(struct observer *o, uint32_t node)
 {
     ASSERT(node >= 1);
@@ -191,8 +213,11 @@ static const char *either(const struct observer *o, const char *raft, const char
 
 bool observer_note_leader(struct observer *o, struct obs_node *n, uint64_t epoch)
 {
+    const bool again = map_get(&o->leaders, epoch) == n;
     if (!RULE(o, map_put(&o->leaders, epoch, n) != ERR_EXISTS, "R1", n, at(0, epoch),
-              "became leader, although another node already had", at(0, 0))) {
+              again ? "became leader for the second time"
+                    : "became leader, although another node already had",
+              at(0, 0))) {
         return false;
     }
     n->leader = true;
@@ -262,7 +287,7 @@ static void on_apply(struct observer *o, struct obs_node *n, const struct trace_
              at(o->era->chosen_prefix, 0))) {
         struct obs_place *p = observer_place(o, e->index);
         if (RULE(o, !p->applied || p->state_hash == e->hash, either(o, "R5", "P9"), n, where,
-                 "has a different state than another node had", at(0, 0))) {
+                 "has a state that differs from one seen there before", at(0, 0))) {
             p->applied = true;
             p->state_hash = e->hash;
             n->applied = e->index;

@@ -269,10 +269,20 @@ bool observer_fail(struct observer *o, const char *property, const struct obs_no
 /* Does the rule hold? If not, it was reported: property, node, where, what it does, other. */
 #define RULE(o, holds, ...) ((holds) || observer_fail((o), __VA_ARGS__))
 
+/* Reports, like observer_fail, that a node has gone ahead without a quorum: "WHAT: a quorum is 2
+ * of 3, and only node 1 has DONE". `ranks` has a bit for each voter that has done so. */
+bool observer_fail_quorum(struct observer *o, const char *property, const struct obs_node *n,
+                          struct log_pos where, const char *what, uint32_t ranks, const char *done);
+
+static inline bool is_quorum(const struct observer *o, uint32_t ranks)
+{
+    return (uint32_t) __builtin_popcount(ranks) >= o->era->quorum;
+}
+
 struct obs_node *observer_node(struct observer *o, uint32_t node);
 /* The same at the start of a call: all that follows is judged under the era of this node. */
 struct obs_node *observer_enter(struct observer *o, uint32_t node);
-/* Notes who leads an epoch; false (R1): another one does. */
+/* Notes who leads an epoch; false (R1): the epoch has had a leader. */
 bool observer_note_leader(struct observer *o, struct obs_node *n, uint64_t epoch);
 /* The node knows that all up to index is committed; it is chosen. */
 void observer_note_commit(struct observer *o, struct obs_node *n, uint64_t index);

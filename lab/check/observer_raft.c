@@ -65,15 +65,16 @@ static void on_vote(struct observer *o, const struct obs_node *n, const struct t
 static void on_leader(struct observer *o, struct obs_node *n, uint64_t term)
 {
     const struct hard_state *own = &n->synced.hard;
-    uint32_t votes = 1;
+    uint32_t votes = 0;
     for (uint32_t i = 0; i < o->era->voters.count; i++) {
         const struct obs_node *voter = observer_node(o, o->era->voters.ids[i]);
-        votes += voter != n && id_of(&voter->granted, term) == n->id ? 1 : 0;
+        votes |= voter == n || id_of(&voter->granted, term) == n->id ? 1U << i : 0;
     }
     if (RULE(o, own->epoch > term || (own->epoch == term && own->vote == n->id), "R6", n,
              at(0, term), "became leader before its own vote was durable", at(0, 0)) &&
-        RULE(o, observer_by_appointment(o, n, term) || votes >= o->era->quorum, "R1", n,
-             at(0, term), "became leader without enough votes", at(0, 0)) &&
+        (observer_by_appointment(o, n, term) || is_quorum(o, votes) ||
+         observer_fail_quorum(o, "R1", n, at(0, term), "became leader without enough votes", votes,
+                              "voted for it in this term")) &&
         observer_note_leader(o, n, term)) {
         check_complete(o, n);
     }
@@ -93,6 +94,18 @@ static uint64_t counted(const struct obs_node *n, uint64_t commit)
     return i;
 }
 
+/* Reports R7 for a leader that has counted the entry at `index` as replicated. Returns false. */
+static bool fail_replicas(struct observer *o, const struct obs_node *n, struct log_pos where,
+                          uint64_t index)
+{
+    const char *what = "commits an entry that is not durable on a quorum";
+    const struct obs_record *r = observer_record_find(o, at(index, n->lead_epoch));
+    if (r == NULL || is_quorum(o, r->durable)) {
+        return observer_fail(o, "R7", n, where, what, at(0, 0));
+    }
+    return observer_fail_quorum(o, "R7", n, where, what, r->durable, "stored it in this term");
+}
+
 static void on_commit(struct observer *o, struct obs_node *n, uint64_t index)
 {
     const struct log_pos where = at(index, observer_slot(&n->handed, index)->epoch);
@@ -102,10 +115,9 @@ static void on_commit(struct observer *o, struct obs_node *n, uint64_t index)
         uint64_t by = counted(n, index);
         good = RULE(o, observer_slot(&n->handed, by)->epoch == n->lead_epoch, "R7", n, where,
                     "commits an entry of another term as leader of", at(0, n->lead_epoch)) &&
-               RULE(o,
-                    by <= o->era->chosen_prefix && observer_holds(o, &n->handed, by) &&
-                        observer_on_quorum(o, index),
-                    "R7", n, where, "commits an entry that is not durable on a quorum", at(0, 0));
+               ((by <= o->era->chosen_prefix && observer_holds(o, &n->handed, by) &&
+                 observer_on_quorum(o, index)) ||
+                fail_replicas(o, n, where, by));
     } else if (good) {
         good = RULE(o, index <= o->committed, "R7", n, where, "commits; no leader went beyond",
                     at(o->committed, 0));
@@ -207,7 +219,7 @@ static struct obs_record *link_entry(struct observer *o, const struct obs_node *
     }
     struct obs_record *r = observer_record(o, pos);
     if (!RULE(o, !r->valued || r->hash == hash, "R3", n, pos,
-              "has a different entry or log prefix than another node had", at(0, 0))) {
+              "has an entry or log prefix that differs from one seen there before", at(0, 0))) {
         return NULL;
     }
     r->valued = true;

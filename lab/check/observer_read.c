@@ -42,15 +42,17 @@ void observer_read_asked(struct observer *o, struct obs_node *n, uint64_t ctx)
 /* Only a quorum can rule out that slots were chosen elsewhere. Without this check, an engine that
  * skips the quorum would be caught only if that has just happened. A user's engine is exempt,
  * because it may rely on leases. */
-static bool may_be_confirmed(struct observer *o, const struct obs_node *n,
-                             const struct obs_read *read)
+static bool check_confirmed(struct observer *o, const struct obs_node *n,
+                            const struct obs_read *read, struct log_pos where)
 {
-    uint32_t count = 0;
+    uint32_t senders = 0;
     for (uint32_t i = 0; i < n->era->voters.count; i++) {
         const struct obs_node *voter = observer_node(o, n->era->voters.ids[i]);
-        count += voter == n || voter->last_send > read->sends;
+        senders |= voter == n || voter->last_send > read->sends ? 1U << i : 0;
     }
-    return count >= n->era->quorum || own_engine_is(o->options.engine);
+    return is_quorum(o, senders) || own_engine_is(o->options.engine) ||
+           observer_fail_quorum(o, "R9", n, where, "may serve an unconfirmed read", senders,
+                                "been heard from since the read began");
 }
 
 void observer_read_ready(struct observer *o, struct obs_node *n, const struct trace_event *e)
@@ -58,13 +60,10 @@ void observer_read_ready(struct observer *o, struct obs_node *n, const struct tr
     const struct obs_read *read = map_get(&n->reads, e->ctx);
     const struct log_pos where = at(e->index, 0);
     /* C5: an index at the end of the configuration is high enough, because it serves no read. */
-    if (read == NULL ||
-        (RULE(o, e->index >= u64_min(read->floor, n->era->end), "R9", n, where,
-              "may serve a read; before the read, a node knew the chosen value at",
-              at(read->floor, 0)) &&
-         RULE(o, may_be_confirmed(o, n, read), "R9", n, where,
-              "may serve a read, but no quorum has sent anything since the read began",
-              at(0, 0)))) {
+    if (read == NULL || (RULE(o, e->index >= u64_min(read->floor, n->era->end), "R9", n, where,
+                              "may serve a read; before the read, a node knew the chosen value at",
+                              at(read->floor, 0)) &&
+                         check_confirmed(o, n, read, where))) {
         observer_read_point(n, e);
     }
 }

@@ -244,6 +244,67 @@ static void add_raft_arguments(const struct message *m, struct buf *b)
     }
 }
 
+/* Appends the term or ballot of a heartbeat or its reply, and its read round if it has one. */
+static void add_heartbeat(const struct message *m, uint64_t epoch, uint64_t round, struct buf *b)
+{
+    char text[PLAY_EPOCH_SIZE];
+    play_epoch_text(m->engine, epoch, text);
+    ERR_IGNORE(buf_printf(b, " (%s %s", m->engine == ENGINE_RAFT ? "term" : "ballot",
+                          text[0] == '\0' ? "0" : text));
+    if (round != 0) {
+        ERR_IGNORE(buf_printf(b, ", read round %" PRIu64, round));
+    }
+    ERR_IGNORE(buf_printf(b, ")"));
+}
+
+/* Appends the id of a read or its reply, and the read index that a reply names, unless that is 0. */
+static void add_read(uint64_t id, uint64_t index, struct buf *b)
+{
+    ERR_IGNORE(buf_printf(b, " (id %" PRIu64 ")", id));
+    if (index != 0) {
+        ERR_IGNORE(buf_printf(b, ": up to %" PRIu64, index));
+    }
+}
+
+/* Appends what ties a reply to its heartbeat or read, so that a reader can spot a stale one. */
+static void add_request_identity(const struct message *m, struct buf *b)
+{
+    const bool multi = own_engine_kin(m->engine) == ENGINE_MULTIPAXOS;
+    if (m->type == MSG_RAFT_HEARTBEAT) {
+        add_heartbeat(m, raft_heartbeat_of(m).term, raft_heartbeat_of(m).read_round, b);
+    } else if (m->type == MSG_RAFT_HEARTBEAT_REPLY) {
+        const struct raft_heartbeat_reply reply = raft_heartbeat_reply_of(m);
+        add_heartbeat(m, reply.term, reply.read_round, b);
+    } else if (m->type == MSG_PAXOS_HEARTBEAT && multi && multi_heartbeat_of(m).leader_ballot != 0) {
+        add_heartbeat(m, multi_heartbeat_of(m).leader_ballot, multi_heartbeat_of(m).read_round, b);
+    } else if (m->type == MSG_PAXOS_HEARTBEAT_REPLY) {
+        const struct multi_heartbeat_reply reply = multi_heartbeat_reply_of(m);
+        add_heartbeat(m, reply.leader_ballot, reply.read_round, b);
+    } else if (m->type == MSG_RAFT_READ_INDEX) {
+        add_read(read_index_request_of(m).id, 0, b);
+    } else if (m->type == MSG_RAFT_READ_INDEX_REPLY) {
+        add_read(read_index_reply_of(m).id, read_index_reply_of(m).read_index, b);
+    } else if (m->type == MSG_PAXOS_READ) {
+        add_read(multi ? leader_read_of(m).id : quorum_read_of(m).id, 0, b);
+    } else if (m->type == MSG_PAXOS_READ_REPLY && multi) {
+        add_read(leader_read_reply_of(m).id, leader_read_reply_of(m).read_index, b);
+    } else if (m->type == MSG_PAXOS_READ_REPLY) {
+        add_read(quorum_read_reply_of(m).id, quorum_read_reply_of(m).highest_slot, b);
+    }
+}
+
+/* A probe travels as an accept, but has no value, and must not pass for phase 2. */
+static const char *name_of(const struct message *m)
+{
+    if (m->type == MSG_PAXOS_ACCEPT && accept_of(m).values.count == 0) {
+        return "probe";
+    }
+    if (m->type == MSG_PAXOS_ACCEPTED && accepted_of(m).last_slot == 0) {
+        return "probe_reply";
+    }
+    return play_message_name(m->type);
+}
+
 /* Returns the words at the end of a message. A nack needs no "no", because its name says so. */
 static const char *ending(const struct message *m)
 {
@@ -261,7 +322,7 @@ void play_message_text(const struct message *m, struct play_labels labels,
     char part[PLAY_LABEL_SIZE];
     struct buf b;
     buf_init(&b, PLAY_TEXT_SIZE - 1); /* what does not fit is left out */
-    ERR_IGNORE(buf_printf(&b, "%s", play_message_name(m->type)));
+    ERR_IGNORE(buf_printf(&b, "%s", name_of(m)));
     if (span.first != 0 && m->type != MSG_RAFT_APPEND_REPLY) {
         ERR_IGNORE(buf_printf(&b, " %" PRIu64, span.first));
     }
@@ -271,6 +332,7 @@ void play_message_text(const struct message *m, struct play_labels labels,
         ERR_IGNORE(buf_printf(&b, ".."));
     }
     add_raft_arguments(m, &b);
+    add_request_identity(m, &b);
     if (ballot) {
         play_epoch_text(m->engine, m->epoch, part);
         ERR_IGNORE(buf_printf(&b, " (ballot %s)", part[0] == '\0' ? "0" : part));

@@ -130,7 +130,7 @@ class Mutant:
                 red = re.search(r"^VIOLATION in seed (\d+).*?: (([A-Z]\d+)?.*)\n.*\n.*--engine (\w+)", text, re.M)
                 if red is None:
                     return {"property": "", "text": text[-200:], "seed": "?"}, runs
-                story = re.search(r"^STORY .*\n(?: .*\n)*", text, re.M)
+                story = re.search(r"^STORY .*\n(?:.+\n)*", text, re.M)
                 return {"property": red[3], "text": red[2], "seed": f"{red[4]}:{red[1]}",
                         "story": story[0] if story else ""}, runs + 1
             start += RANDOM_BATCH

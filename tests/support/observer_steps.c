@@ -555,6 +555,11 @@ static void expect_whole_sentence(const struct run *r)
 
 void observer_case_run(const struct observer_case *c)
 {
+    observer_case_says(c, "");
+}
+
+void observer_case_says(const struct observer_case *c, const char *words)
+{
     struct run r = {.c = c};
     const struct observer_options options = {.engine = engine_by_name(c->engine),
                                              .nodes = c->nodes,
@@ -570,7 +575,7 @@ void observer_case_run(const struct observer_case *c)
     }
     if (c->bad != NULL) {
         do_steps(&r, c->bad);
-        if (strcmp(r.property, c->property) != 0) {
+        if (strcmp(r.property, c->property) != 0 || strstr(r.text, words) == NULL) {
             fail_msg("%s: expected %s, got `%s` %s", c->name, c->property, r.property, r.text);
         }
         expect_whole_sentence(&r);

@@ -65,4 +65,7 @@ struct observer_case {
  * Fails the test otherwise. */
 void observer_case_run(const struct observer_case *c);
 
+/* Like observer_case_run, but the text of the violation also has to contain `words`. */
+void observer_case_says(const struct observer_case *c, const char *words);
+
 #endif

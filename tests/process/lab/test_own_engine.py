@@ -9,6 +9,8 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from synod_cluster import OK, SYNOD, synod
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -62,6 +64,26 @@ def test_a_red_run_leads_with_a_short_story():
     assert code == 1 and text.startswith(found[1]), text
     code, text = run(*found[4].split())
     assert code == 1 and "the write is lost" in text, text
+
+
+@pytest.mark.parametrize(("engine", "told"), [
+    ("one-promise", r"Broken: P6: node (\d) .* a quorum is 2 of 3, and only node \1 has durably promised this ballot. "
+                    r"The rule: A proposer waits until a quorum of different nodes"),
+    ("one-accept", r"Broken: P3: .* a quorum is 2 of 3, and only node \d has durably accepted it .* The rule: .* a quorum"),
+])
+def test_a_story_names_the_mistake(engine, told):
+    code, text = run(BROKEN["SYNOD_SIM"], "explore", "--random", "--engine", engine, "--runs", "2000")
+    assert code == 1 and re.search(told, text), text
+
+
+def test_a_story_of_a_thousand_steps_keeps_its_end(tmp_path):
+    """This simulator passes every run, except that its random search tells a long story."""
+    story = "STORY Seed 1.\n 999  Node 1 waits.\n1000  Node 2 waits.\n  Broken:    P1: the end.\n"
+    sim = tmp_path / "synod-sim"
+    sim.write_text(f"#!/bin/sh\n[ $1 = explore ] || exit 0\necho '{story}\nVIOLATION in seed 1: P1: the end'\nexit 1\n")
+    sim.chmod(0o755)
+    code, text = run("scripts/contract", "template", "--seeds", "1", SYNOD_SIM=str(sim))
+    assert code == 1 and " ".join(story.split()) + " See it:" in text, text
 
 
 def test_without_a_random_run_the_harm_is_told_with_its_events():
