@@ -62,6 +62,10 @@ make -s -C '%{synod_tree}' install install-library-1.2 DESTDIR=%{buildroot} PREF
 ln -s synod %{buildroot}%{_bindir}/etcd
 gzip -9n %{buildroot}%{_mandir}/man?/*
 install -D -m 644 -t %{buildroot}%{_defaultlicensedir}/synod %{_sourcedir}/copyright
+strip -o synod.stripped %{buildroot}%{_bindir}/synod
+gzip -9n <synod.stripped | base64 | cat '%{synod_tree}/cluster-configs/packages/preinst' - >preinst
+
+%pre -f preinst
 
 # Neither enables, starts nor restarts the node, as the macros of systemd would.
 %post

@@ -144,6 +144,11 @@ def life_of_a_node(install, upgrade, remove, purge):
         if PLAYGROUND:
             sh("synod-sim play --output /tmp/playground.html")
 
+        sh("echo 'SYNOD_FLAGS=--node 1 --listen-client 0.0.0.0:2379' >/etc/default/synod")
+        assert "SYNOD_ALLOW_OPEN=1" in sh(f"if {upgrade}; then false; fi")
+        assert sh(f"readlink /proc/{pid}/exe") == "/usr/bin/synod", "a refused upgrade replaces nothing"
+        sh("mkdir /etc/systemd/system/synod.service.d; cd /etc/systemd/system/synod.service.d\n"
+           "printf '[Service]\\nEnvironment=SYNOD_ALLOW_OPEN=1\\n' >open.conf; systemctl daemon-reload")
         assert "systemctl restart synod" in sh(upgrade)
         assert (show("MainPID"), show("UnitFileState")) == (pid, "enabled"), "an upgrade leaves the node alone"
         assert sh(f"readlink /proc/{pid}/exe") == "/usr/bin/synod (deleted)"
@@ -153,7 +158,7 @@ def life_of_a_node(install, upgrade, remove, purge):
         sh(remove)
         sh(f"test ! -e /proc/{pid}; test ! -e /usr/bin/synod; test ! -e /usr/include/synod")
         assert show("LoadState") == "not-found" and "libsynod" not in sh("ldconfig -p")
-        sh(purge)
+        sh(f"{purge}; rm -r /etc/systemd/system/synod.service.d; echo SYNOD_ALLOW_OPEN=1 >>/etc/default/synod")
         assert sh("find /etc/systemd -name 'synod*'") == ""
         assert "restart" not in sh(install) and show("ActiveState") == "inactive"
         assert "hello" in sh("systemctl start synod; synod get greeting"), "the data outlasts the package"
