@@ -110,6 +110,7 @@ struct api_call {
     bool read;             /* the request only reads */
     bool wrote;            /* the request has changed keys */
     bool serializable;     /* the state of any node may answer the read */
+    bool dated;            /* the sequence is a date (kv/state/session/session.h) */
     bool caught_up;        /* api_admit has waited for this node to catch up */
     struct list_node node; /* linked while a read, a keep-alive or a password waits for its turn */
     uint64_t timeout_us;   /* the client's timeout, or UINT64_MAX */

@@ -70,9 +70,10 @@ static bool parse_number(struct bytes value, uint64_t *ret_number)
 }
 
 /* Client sessions: "synod-session" and "synod-sequence" make a write exactly-once over retries
- * through other nodes (docs/learn/engines.md). */
+ * through other nodes, and "synod-dated" also beyond an eviction (docs/learn/engines.md). */
 static bool read_session(struct api_call *call, const struct grpc_begin *begin)
 {
+    call->dated = bytes_equal(metadata(begin, "synod-dated", ""), bytes_str("true"));
     return parse_number(metadata(begin, "synod-session", "0"), &call->session) &&
            parse_number(metadata(begin, "synod-sequence", "0"), &call->sequence) &&
            (call->session == 0) == (call->sequence == 0) &&

@@ -142,6 +142,7 @@ static int ask_replica(const struct api_call *call, struct replica_admission adm
         .request = blob_bytes(call->message),
         .session = call->session,
         .sequence = call->sequence,
+        .dated = call->dated,
         .caller = call->caller,
         .admission = admission,
     };

@@ -11,12 +11,21 @@
  * Retry. A read is sent again, at another endpoint, when an attempt breaks, is answered Unavailable
  * or is late. A write is sent again when the server certainly never applied it; and when it may
  * have, only to a Synod server: there each write carries a session (of 64 random bits, bit 63 set)
- * and a sequence (from 1), a repetition carries the same two, and the cluster applies it once. A
+ * and a sequence, a repetition carries the same two, and the cluster applies it once. A
  * plain etcd names no engine in its status and gets no second copy. A session has one write under
  * way; writes side by side take one each. A session whose last write did not end well is not used
  * again. A call that a learner refuses goes on to the next endpoint.
  * While an attempt of a write is without an answer, every failure of that write is `unknown`,
  * whatever another attempt is told.
+ *
+ * Dates. With `retry`, sessions are dated (kv/state/session/session.h), so that a late copy cannot
+ * outlive its session. A write takes the newest date that a server's Status has given, and waits
+ * for one unless it has a current one from the last second. If a node calls its date old or is
+ * late, the write asks the next. It settles for an old date, which is safe but may be refused, once
+ * all endpoints have failed in that way, or half of its time is over. If all copies of a write are
+ * refused as expired, it gets a new session and date. If even a date that it has just asked for is
+ * refused, the table turns over faster than the client can follow. The write is then sent without
+ * a session, and gets no second copy, as at etcd.
  *
  * Late nodes. When a node is late, a call keeps its attempt open, asks the next one, and uses the
  * first answer. A node is late if it has not greeted a new connection within 250 ms, or has not

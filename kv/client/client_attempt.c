@@ -1,6 +1,6 @@
 /*
  * client_attempt.c - an attempt's way to its server: it waits for a connection, for a login and,
- * if it repeats a write, for the kind of the server, and is then sent. See client_internal.h.
+ * if it is a write, for a date or the kind of the server, and is then sent. See client_internal.h.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,15 +9,19 @@
 #include "base/mem.h"
 #include "kv/client/client_internal.h"
 #include "proto/pb.h"
+#include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
 
 enum { PROBE_TIMEOUT_MS = 2000, PROBE_ARENA = 64 * 1024 };
+enum { DATE_ROUNDS_MAX = 2 }; /* A short back-off lets a write follow an election closely. */
+
+static void probe(struct client_server *e);
 
 /* ---- Sending ---- */
 
 /* Two numbers as metadata; they tell the server which write this is. */
 struct session_metadata {
-    struct grpc_metadata headers[4]; /* with room for `hasleader` and `token` */
+    struct grpc_metadata headers[5]; /* with room for `synod-dated`, `hasleader` and `token` */
     char id[24];
     char sequence[24];
 };
@@ -41,9 +45,13 @@ static int call_begin(struct client_attempt *a, struct grpc *g)
     uint64_t left_ms = op->deadline_us > now ? (op->deadline_us - now + 999) / 1000 : 1;
     uint32_t count = 0;
     uint32_t id = 0;
-    if (op->request.write) {
+    if (op->request.write && !op->sessionless) {
         session_metadata(client_op_session(op), &metadata);
         count = 2;
+        if (op->client->options.retry) {
+            metadata.headers[count++] =
+                (struct grpc_metadata) {bytes_str("synod-dated"), bytes_str("true"), false};
+        }
     }
     if (op->request.needs_leader) {
         metadata.headers[count++] =
@@ -80,8 +88,9 @@ bool client_server_takes(const struct client_server *e, const struct client_op *
 static bool try_send(struct client_attempt *a)
 {
     struct client_op *op = a->op;
-    const struct client_server *e = a->server;
+    struct client_server *e = a->server;
     ASSERT(a->state == ATTEMPT_WAITING);
+    ASSERT(!op->sessionless || !client_op_in_doubt(op));
     if (!client_server_takes(e, op)) {
         return true;
     }
@@ -96,6 +105,12 @@ static bool try_send(struct client_attempt *a)
         return true;
     }
     if (client_op_needs_login(op)) {
+        return true;
+    }
+    if (client_attempt_awaits_date(a)) {
+        client_op_rename(op); /* Its sequence may be from before a restore. */
+        op->asked_date = true;
+        probe(e);
         return true;
     }
     if (call_begin(a, client_conn_grpc(e->conn)) != OK) {
@@ -172,6 +187,7 @@ void client_server_probed(struct client_server *e, const struct client_result *r
         /* A server that is gone or hangs has told us nothing. One without Status is not Synod. */
         if (result->outcome == CLIENT_REFUSED && result->status != GRPC_UNAVAILABLE) {
             e->kind = SERVER_ETCD;
+            client_server_told_date(e, 0, false);
         }
         return;
     }
@@ -182,31 +198,53 @@ void client_server_probed(struct client_server *e, const struct client_result *r
     if (pb_unpack(&api__status_response__descriptor, blob_bytes(result->message), &arena,
                   &status) == OK &&
         ((struct Api__StatusResponse *) status)->synod_engine[0] != '\0') {
+        const struct Api__StatusResponse *synod = (struct Api__StatusResponse *) status;
         e->kind = SERVER_SYNOD;
+        client_server_told_date(e, synod->synod_date, synod->synod_date_is_old);
+    } else {
+        client_server_told_date(e, 0, false);
     }
     arena_release(&arena);
 }
 
-/* If the probe has failed, so have the attempts that wait for the kind of the server. */
+/* The server has given no current date. The write asks the next one, or settles for an old date. */
+static void date_missed(struct client_attempt *a, const struct client_result *result)
+{
+    struct client_op *op = a->op;
+    op->no_date |= client_attempt_bit(a);
+    if (!client_attempt_awaits_date(a)) {
+        return;
+    }
+    const char *text = result->outcome == CLIENT_OK ? REFUSAL_NO_LEADER : result->text;
+    client_attempt_explain(a, GRPC_UNAVAILABLE, result->failure, bytes_str(text));
+    op->rounds = (uint32_t) u64_min(op->rounds, DATE_ROUNDS_MAX);
+    client_attempt_failed(a);
+}
+
+/* An attempt fails if the probe has not brought the date or the kind that it waits for. */
 static void on_probe(void *ctx, const struct client_result *result)
 {
     struct client_server *e = ctx;
-    (void) result;
-    if (e->kind != SERVER_UNKNOWN || e->probing) {
+    if (e->probing) {
         return;
     }
     LIST_FOR_EACH_SAFE(&e->waiting, node, after) {
         struct client_attempt *a = list_entry(node, struct client_attempt, node);
-        if (client_op_in_doubt(a->op) && client_server_takes(e, a->op)) {
+        if (!client_server_takes(e, a->op)) {
+            continue;
+        }
+        if (client_op_in_doubt(a->op) && e->kind == SERVER_UNKNOWN) {
             client_attempt_failed(a);
+        } else if (client_attempt_awaits_date(a) && client_conn_greeted(e->conn)) {
+            date_missed(a, result);
         }
     }
 }
 
-/* Asks a connection whether it is Synod, unless that is known or being asked. */
+/* Asks a connection whether it is Synod, and for the date, unless that is being asked. */
 static void probe(struct client_server *e)
 {
-    if (e->kind != SERVER_UNKNOWN || e->probing) {
+    if (e->probing) {
         return;
     }
     const struct client_request request = {
@@ -234,7 +272,7 @@ static void attempt_connected(struct client_attempt *a)
             client_attempt_close(other);
         }
     }
-    if (client_op_in_doubt(op)) {
+    if (client_op_in_doubt(op) && a->server->kind == SERVER_UNKNOWN) {
         probe(a->server);
     }
     client_op_wait_for(a);
@@ -334,6 +372,7 @@ void client_on_up(void *ctx)
     struct client_server *e = ctx;
     e->failures = client_conn_rejected(e->conn) ? e->failures : 0;
     e->kind = SERVER_UNKNOWN;
+    e->dateless = false;
     if (e->client->options.retry) {
         probe(e);
     }

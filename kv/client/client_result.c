@@ -57,7 +57,7 @@ static void explain_silence(struct client_attempt *a)
         text = "no response to the login";
     } else if (!open && a->copy == 0) {
         return;
-    } else if (open && !client_op_in_doubt(op)) {
+    } else if (open && !client_op_in_doubt(op) && !client_attempt_awaits_date(a)) {
         text = "not sent: the connection was busy with earlier calls";
     }
     client_attempt_explain(a, GRPC_DEADLINE_EXCEEDED, a->failure, bytes_str(text));

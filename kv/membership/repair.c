@@ -289,14 +289,62 @@ static const struct entry *winner(const struct merge *m, uint64_t index)
     return won;
 }
 
+/* Returns a revision that applying this value cannot exceed, if it begins at `revision`. */
+static uint64_t revision_after(uint64_t revision, const struct value *value)
+{
+    struct command command;
+    size_t cursor = 0;
+    while (value->kind == VALUE_COMMANDS && value_next(value, &cursor, &command)) {
+        const uint8_t tag = request_plain_tag(command.tag);
+        if (tag == TAG_RAISE || tag == TAG_LEAP) { /* An earlier repair has not been applied. */
+            struct reader r;
+            reader_init(&r, command.payload);
+            (void) reader_u8(&r); /* the number of the only field */
+            revision += tag == TAG_RAISE ? RAISE_REVISIONS : LEAP_REVISIONS;
+            revision = u64_max(revision, reader_varint(&r));
+        } else {
+            /* An expiry makes a revision for each lease, and so fewer than it has bytes. */
+            revision += tag == TAG_LEASE_EXPIRE ? command.payload.size : 1;
+        }
+    }
+    return revision;
+}
+
+/* Returns a revision that the heir cannot exceed by applying the new log as far as it is made. */
+static uint64_t revision_reached(const struct merge *m, uint64_t revision)
+{
+    const struct survivor *heir = &m->survivors[0];
+    for (uint32_t i = 0; i < heir->log.entries_count; i++) {
+        const struct entry *entry = &heir->log.entries[i];
+        if (entry->index > heir->applied && entry->index <= survivor_chosen(heir)) {
+            revision = revision_after(revision, entry->value);
+        }
+    }
+    for (uint32_t i = 0; i < m->repair->writes_count; i++) {
+        const struct log_write *w = m->repair->writes[i];
+        for (uint32_t k = 0; k < w->entries_count; k++) {
+            revision = revision_after(revision, w->entries[k].value);
+        }
+    }
+    return revision;
+}
+
 /* K4: clients may have seen revisions that no survivor knows. The clock is also above those of an
- * earlier repair or restore that no survivor has heard of. */
+ * earlier repair or restore that no survivor has heard of. A later restore goes by the clock, too,
+ * so the repair must not get ahead of it. But a clock that is behind the survivors proves nothing,
+ * and then only a long leap is safe. */
 static void append_raise(struct merge *m, const struct repair_options *o)
 {
+    const uint64_t reached = revision_reached(m, o->revision);
+    const bool to_clock =
+        configuration_format(&m->repair->last) >= request_format(TAG_LEAP) && o->clock > reached;
+    if (to_clock) {
+        m->repair->clock_awaited = u64_max(o->clock, reached + LEAP_REVISIONS);
+    }
     uint8_t request[1 + ENC_VARINT_MAX] = {1 << 3}; /* protobuf: field 1, a varint */
-    const struct command raise = {.tag = TAG_RAISE,
-                                  .payload = bytes_of(request, 1 + enc_put_varint(request + 1,
-                                                                                  o->leap_to))};
+    const size_t size = 1 + enc_put_varint(request + 1, to_clock ? o->clock : o->leap_to);
+    const struct command raise = {.tag = to_clock ? TAG_LEAP : TAG_RAISE,
+                                  .payload = bytes_of(request, size)};
     struct value_builder builder;
     value_builder_init(&builder, 1, 1);
     ERR_IGNORE(value_builder_add(&builder, &raise)); /* the first one always fits */

@@ -45,7 +45,9 @@ struct repair_options {
     struct member_attributes heir; /* name and addresses; without a name, those in the log count */
     struct signer signer;          /* with the heir's key */
     uint64_t random;
-    uint64_t leap_to; /* the next revision, unless RAISE_REVISIONS leads further */
+    uint64_t revision; /* that the heir's state has */
+    uint64_t clock;    /* the revision at which a restore would begin now */
+    uint64_t leap_to;  /* the next revision of a TAG_RAISE, unless RAISE_REVISIONS leads further */
 };
 
 struct repair {
@@ -56,6 +58,7 @@ struct repair {
     uint64_t held;             /* up to here survivors hold entries */
     uint64_t holes;            /* slots in between for which none has one */
     uint64_t rivals;           /* other values above `chosen`; they follow behind `held` */
+    uint64_t clock_awaited;    /* The heir must not start before the clock has passed this, or 0. */
     uint32_t culprit;          /* after an error: the survivor that it is about, by position */
     struct log_write **writes; /* for the heir's log, as one atom; the last has the stop-sign */
     uint32_t writes_count;

@@ -6,11 +6,9 @@
 #define YEAR_2026_US UINT64_C(1767225600000000) /* since 1970 */
 #define DAY_US UINT64_C(86400000000)
 
-enum { TICK_US = 10 };
-
 uint64_t revision_clock(uint64_t wall_us)
 {
-    return wall_us > YEAR_2026_US ? (wall_us - YEAR_2026_US) / TICK_US : 0;
+    return wall_us > YEAR_2026_US ? (wall_us - YEAR_2026_US) / REVISION_TICK_US : 0;
 }
 
 uint64_t revision_leap_target(struct revision_leap leap)

@@ -13,6 +13,8 @@
 /* Lua's JSON library rounds numbers from this one on. */
 #define REVISION_LEAP_LIMIT UINT64_C(100000000000000)
 
+enum { REVISION_TICK_US = 10 }; /* the time in which revision_clock rises by 1 */
+
 struct revision_leap {
     uint64_t wall_us;  /* this machine's clock, since 1970 */
     uint64_t revision; /* the highest that the backup or the surviving disks hold */

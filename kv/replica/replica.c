@@ -8,6 +8,7 @@
 #include "kv/replica/replica.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/diag.h"
@@ -199,6 +200,7 @@ static void modules_connect(struct replica *r)
                                    USES(reads),  USES(flusher), USES(trimmer),
                                    USES(memory), USES(to_apply)};
     r->compactor = (struct compactor) {USES(ctx), USES(members), USES(calls), USES(writes)};
+    r->replacer = (struct key_replacer) {USES(ctx), USES(members), USES(calls), USES(writes)};
     r->verifier = (struct verifier) {USES(ctx)};
     r->others = (struct others) {USES(members), USES(trimmer), USES(verifier)};
     r->judge = (struct damage_judge) {USES(ctx), USES(members), USES(trimmer), USES(verifier),
@@ -250,6 +252,7 @@ static struct replica *replica_alloc(const struct replica_options *options,
     }
     timer_wheel_init(&r->ctx.wheel);
     modules_connect(r);
+    memcpy(r->replacer.key, options->token_key, sizeof r->replacer.key);
     mailbox_init(&r->mailbox, recovery->written);
     output_init(&r->output);
     call_table_init(&r->calls);
@@ -447,6 +450,7 @@ static void gossip_round(struct replica *r)
     gossip_send(&r->gossip);
     reconfig_promote(&r->reconfig);
     compactor_tick(&r->compactor);
+    key_replacer_tick(&r->replacer);
     snapshot_receiver_tick(&r->receiver);
 }
 

@@ -20,6 +20,7 @@
 #include "kv/replica/calls/watch_feeder.h"
 #include "kv/replica/cluster/gossip.h"
 #include "kv/replica/cluster/handshake.h"
+#include "kv/replica/cluster/key_replacer.h"
 #include "kv/replica/cluster/write_monitor.h"
 #include "kv/replica/storage/compactor.h"
 #include "kv/replica/storage/log_reader.h"
@@ -77,6 +78,7 @@ struct replica {
     struct reconfig reconfig;
     struct gossip gossip;
     struct handshake handshake;
+    struct key_replacer replacer;
 };
 
 #endif

@@ -2,6 +2,7 @@
  * replica_status.c - answers the driver's questions. Nothing here changes the replica.
  */
 #include "base/mem.h"
+#include "base/version.h"
 #include "kv/replica/replica_internal.h"
 #include "kv/state/lease/lease.h"
 
@@ -224,6 +225,10 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
         .reconnected = write_monitor_reconnected(&r->monitor),
         .priority_hand_overs = r->leadership.priority.hand_overs,
     };
+    if (members_format(&r->members) >= FORMAT_DATED_SESSIONS) {
+        ret_status->date = state_date(ctx->state);
+        ret_status->date_is_old = !members_in_step(&r->members) || r->disk.status.refusing;
+    }
     ret_status->alarms_count = alarms_list(ctx->state, &ret_status->alarms);
     add_cluster(r, ret_status);
 }

@@ -35,6 +35,9 @@ static int make_replica(struct server *s, struct error *error)
         return err;
     }
     options.consensus.trace = trace_tap_sink(&s->trace);
+    STATIC_ASSERT(sizeof options.token_key == 2 * TLS_SECRET_SIZE, "two secrets fill the key");
+    tls_secret_draw(options.token_key);
+    tls_secret_draw(options.token_key + TLS_SECRET_SIZE);
     /* Random choices differ between nodes and between lives of a node. */
     options.consensus.seed =
         uv_hrtime() ^ ((uint64_t) s->dir.data.id << 32) ^ (s->dir.data.incarnation << 40);

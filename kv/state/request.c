@@ -5,6 +5,7 @@
 #include "kv/state/request.h"
 
 #include "base/enc.h"
+#include "base/version.h"
 #include "kv/state/state_internal.h"
 #include "proto/pb.h"
 
@@ -37,7 +38,7 @@ struct blob *command_payload_new(struct bytes message, struct caller caller)
 struct caller command_open(struct command *command)
 {
     bool has_caller = (command->tag & TAG_WITH_CALLER) != 0;
-    command->tag &= (uint8_t) ~TAG_WITH_CALLER;
+    command->tag = request_plain_tag(command->tag);
     if (!has_caller || command->payload.size < CALLER_SIZE) {
         return (struct caller){0};
     }
@@ -48,13 +49,13 @@ struct caller command_open(struct command *command)
 
 bool request_is_command(uint8_t tag)
 {
-    const struct request_type *type = request_type_find(tag & (uint8_t) ~TAG_WITH_CALLER);
+    const struct request_type *type = request_type_find(request_plain_tag(tag));
     return type != NULL && !type->only_read;
 }
 
 uint16_t request_format(uint8_t tag)
 {
-    static const uint16_t formats[TAG_WITH_CALLER] = {
+    static const uint16_t formats[TAG_DATED] = {
         [TAG_PUT] = 4,          [TAG_DELETE] = 4,       [TAG_TXN] = 4,
         [TAG_COMPACT] = 4,      [TAG_LEASE_GRANT] = 4,  [TAG_LEASE_REVOKE] = 4,
         [TAG_LEASE_RENEW] = 4,  [TAG_LEASE_EXPIRE] = 4, [TAG_ALARM] = 4,
@@ -63,8 +64,13 @@ uint16_t request_format(uint8_t tag)
         [TAG_USER_ADD] = 4,     [TAG_USER_DELETE] = 4,  [TAG_USER_PASSWORD] = 4,
         [TAG_USER_GRANT] = 4,   [TAG_USER_REVOKE] = 4,  [TAG_ROLE_ADD] = 4,
         [TAG_ROLE_DELETE] = 4,  [TAG_ROLE_GRANT] = 4,   [TAG_ROLE_REVOKE] = 4,
+        [TAG_LEAP] = 6,         [TAG_AUTH_REPLACE_KEY] = 6,
     };
-    return formats[tag & (TAG_WITH_CALLER - 1)];
+    const uint16_t format = formats[request_plain_tag(tag)];
+    if (format != 0 && format < FORMAT_DATED_SESSIONS && (tag & TAG_DATED) != 0) {
+        return FORMAT_DATED_SESSIONS;
+    }
+    return format;
 }
 
 int request_decode(uint8_t tag, struct bytes in, uint32_t txn_ops_max, struct arena *a,

@@ -47,6 +47,7 @@ enum request_tag {
     TAG_REFUSED = 14,      /* Api__Refused; always fails */
     TAG_TICK = 15,         /* Api__Tick */
     TAG_RAISE = 16,        /* a repair leaps to its `revision`, or by RAISE_REVISIONS */
+    TAG_LEAP = 17,         /* as TAG_RAISE, but by at least LEAP_REVISIONS */
 
     TAG_RANGE_PAGE = 20, /* as TAG_RANGE; in key order, a large answer ends early, with `more` */
 
@@ -67,14 +68,26 @@ enum request_tag {
     TAG_ROLE_REVOKE = 43,
     TAG_ROLE_GET = 44,
     TAG_ROLE_LIST = 45,
+    TAG_AUTH_REPLACE_KEY = 46, /* Api__AuthEnableRequest; nodes make it, see auth_key_is_weak */
+
+    /* Added to the tag of a client's command whose sequence is a date (session/session.h). */
+    TAG_DATED = 0x40,
 
     /* Added to the tag of a command whose payload has a caller behind the message: user u64,
      * login u64. Only the node sets a tag, so no bytes of a client can name a user. */
     TAG_WITH_CALLER = 0x80,
 };
 
+/* Returns the tag without TAG_DATED and TAG_WITH_CALLER. */
+static inline uint8_t request_plain_tag(uint8_t tag)
+{
+    return tag & (TAG_DATED - 1);
+}
+
 /* More revisions than lost nodes can have given out without the survivors. */
 #define RAISE_REVISIONS INT64_C(1000000000)
+/* The shortest leap to the clock, which takes 10 seconds for this many revisions. */
+#define LEAP_REVISIONS INT64_C(1000000)
 
 /* Who makes a request (auth.h). All zero: nobody. User 0 with a login: a token that is not valid.
  */

@@ -175,6 +175,9 @@ void state_look_ahead(struct state *s, const struct command *commands, uint32_t 
  * (kv/state/session/session.h). */
 uint8_t state_verdict(const struct state *s);
 
+/* Returns the date for a write that a client has not sent yet (kv/state/session/session.h). */
+uint64_t state_date(const struct state *s);
+
 /* Would this command be a duplicate? `session` is not 0. */
 bool state_has_applied(const struct state *s, uint64_t session, uint64_t sequence);
 

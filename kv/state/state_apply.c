@@ -78,6 +78,9 @@ static inline void session_enter(struct state *s, const struct command *command,
         answer.detail = buf_bytes(&detail);
     }
     session_applied(s->session_table, command->session, command->sequence, &answer);
+    if (s->dated) {
+        session_set_dated(s->session_table, command->session);
+    }
     buf_release(&detail);
 }
 
@@ -116,6 +119,16 @@ static bool session_is_foreign(const struct state *s, uint64_t session,
     const struct session_answer *last = session_last(s->session_table, session);
     return (last != NULL && last->user != s->caller.user) ||
            (kept != NULL && (kept->user != s->caller.user || auth_check_user(s, s->caller) != OK));
+}
+
+static enum session_verdict verdict_on(const struct state *s, const struct command *command,
+                                       const struct session_answer **ret_answer)
+{
+    const struct session_table *t = s->session_table;
+    if (s->dated && (command->session & SESSION_CLIENT_BIT) != 0) {
+        return session_check_dated(t, command->session, command->sequence, ret_answer);
+    }
+    return session_check(t, command->session, command->sequence, ret_answer);
 }
 
 /* The command has run or failed. Returns its result if that is wanted. */
@@ -176,7 +189,8 @@ int state_apply(struct state *s, uint64_t index, const struct command *command, 
     struct request request;
     ASSERT(index == s->applied + 1);
     s->caller = (struct caller){0};
-    if ((command->tag & TAG_WITH_CALLER) != 0) {
+    s->dated = (command->tag & TAG_DATED) != 0;
+    if (command->tag != request_plain_tag(command->tag)) {
         opened = *command;
         s->caller = command_open(&opened);
         command = &opened;
@@ -190,8 +204,7 @@ int state_apply(struct state *s, uint64_t index, const struct command *command, 
     }
     s->verdict = SESSION_APPLY;
     if (command->session != 0) {
-        s->verdict =
-            (uint8_t) session_check(s->session_table, command->session, command->sequence, &answer);
+        s->verdict = (uint8_t) verdict_on(s, command, &answer);
         if (session_is_foreign(s, command->session, answer)) {
             s->verdict = SESSION_EXPIRED;
             answer = NULL;
@@ -235,6 +248,11 @@ uint64_t state_paused_command(const struct state *s)
 uint64_t state_work_done(const struct state *s)
 {
     return s->task.work;
+}
+
+uint64_t state_date(const struct state *s)
+{
+    return session_date(s->session_table);
 }
 
 bool state_has_applied(const struct state *s, uint64_t session, uint64_t sequence)

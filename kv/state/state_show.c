@@ -70,7 +70,7 @@ static void drop_unknown(ProtobufCMessage *message)
 
 static void drop_secrets(ProtobufCMessage *message, uint8_t tag)
 {
-    if (tag == TAG_AUTH_ENABLE) {
+    if (tag == TAG_AUTH_ENABLE || tag == TAG_AUTH_REPLACE_KEY) {
         ((Api__AuthEnableRequest *) message)->synod_key.len = 0;
     } else if (tag == TAG_USER_ADD) {
         Api__AuthUserAddRequest *add = (Api__AuthUserAddRequest *) message;
@@ -95,8 +95,23 @@ static void show_lease_batch(struct json *j, uint8_t tag, const Api__LeaseBatch 
     json_end_object(j);
 }
 
+/* Some commands borrow the message of another. */
+static const char *command_name(const struct request_type *type)
+{
+    switch (type->tag) {
+    case TAG_RAISE:
+    case TAG_LEAP:
+        return "Raise";
+    case TAG_AUTH_REPLACE_KEY:
+        return "ReplaceTokenKey";
+    default:
+        return type->request->short_name;
+    }
+}
+
 void state_show_command(struct json *j, struct command command, bool secrets)
 {
+    const bool dated = (command.tag & TAG_DATED) != 0;
     const struct caller caller = command_open(&command);
     const struct request_type *type = request_type_find(command.tag);
     ProtobufCMessage *message = NULL;
@@ -104,6 +119,9 @@ void state_show_command(struct json *j, struct command command, bool secrets)
     arena_init(&arena, DECODE_CHUNK, DECODE_MAX);
     json_quoted_integer(j, "session", false, command.session);
     json_exact(j, "sequence", command.sequence);
+    if (dated) {
+        json_bool(j, "dated", true);
+    }
     if (caller.user != 0) {
         json_quoted_integer(j, "user", false, caller.user);
     }
@@ -114,8 +132,7 @@ void state_show_command(struct json *j, struct command command, bool secrets)
     } else if (type->request == &api__lease_batch__descriptor) {
         show_lease_batch(j, command.tag, (const Api__LeaseBatch *) message);
     } else {
-        const char *name = command.tag == TAG_RAISE ? "Raise" : type->request->short_name;
-        json_text(j, "name", bytes_str(name));
+        json_text(j, "name", bytes_str(command_name(type)));
         drop_unknown(message);
         drop_secrets(message, secrets ? 0 : command.tag);
         show_message(j, "request", message);
@@ -196,6 +213,7 @@ static void show_client_session(struct json *j, const struct client_session *c)
     show_type(j, "client_session");
     json_quoted_integer(j, "session", false, c->id);
     json_exact(j, "last_use", c->last_use);
+    json_bool(j, "dated", c->dated);
     json_begin_array(j, "answers");
     for (uint64_t i = 1; i <= SESSION_ANSWERS; i++) {
         const struct session_answer *a = &c->answers[(c->highest + i) % SESSION_ANSWERS];
@@ -219,6 +237,9 @@ static int show_session(struct json *j, struct bytes key, struct bytes row)
     err = err != OK ? err : session_restore_row(t, id, row);
     if (err == OK && t->nodes_count > 0) {
         show_node_session(j, t->nodes[0]);
+    } else if (err == OK && id == 0) {
+        show_type(j, "evicted_sessions");
+        json_exact(j, "last_use", t->evicted_use);
     } else if (err == OK) {
         show_client_session(j, map_get(&t->by_id, id));
     }

@@ -175,7 +175,11 @@ static void say_request(struct buf *out, uint8_t tag, const ProtobufCMessage *me
         SAY("lease expire");
         break;
     case TAG_RAISE:
+    case TAG_LEAP:
         SAY("raise revision");
+        break;
+    case TAG_AUTH_REPLACE_KEY:
+        SAY("replace the token key");
         break;
     default:
         say_by_type(out, message);

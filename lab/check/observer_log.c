@@ -115,7 +115,7 @@ struct obs_report *observer_report(struct observer *o, struct obs_record *r,
 bool observer_made_by_node(const struct observer *o, const struct command *command)
 {
     bool client = (command->session & SESSION_CLIENT_BIT) != 0;
-    switch (command->tag & ~TAG_WITH_CALLER) {
+    switch (request_plain_tag(command->tag)) {
     case TAG_LEASE_GRANT:
     case TAG_LEASE_RENEW:
     case TAG_LEASE_EXPIRE:
@@ -146,7 +146,7 @@ void observer_walk(struct observer *o, struct obs_record *r, const struct obs_no
         return;
     }
     while (value_next(entry->value, &cursor, &command)) {
-        uint64_t hash = hash64_bytes(command.tag, command.payload);
+        uint64_t hash = hash64_bytes((uint8_t) (command.tag & ~TAG_DATED), command.payload);
         if (!RULE(o, observer_made_by_node(o, &command) || map_get(&o->commands, hash) != NULL,
                   "P2", n, at(entry->index, entry->epoch),
                   "writes a command that no client submitted", at(0, 0))) {

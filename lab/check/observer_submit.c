@@ -7,6 +7,7 @@
  * node count as one write with several callers.
  */
 #include "base/hash/hash.h"
+#include "kv/state/request.h"
 #include "lab/check/observer_internal.h"
 #include "lab/support/own_engine.h"
 
@@ -56,6 +57,12 @@ void observer_batch_exempt(struct obs_node *n, uint32_t crc)
     ERR_IGNORE(map_put(&n->exempt, crc, n)); /* it may be exempt already */
 }
 
+static struct observer_write *write_of(const struct obs_node *n, const struct command *command)
+{
+    return map_get(&n->writes,
+                   hash64_bytes((uint8_t) (command->tag & ~TAG_DATED), command->payload));
+}
+
 /* `turn` is n->turns at the submission. The output that follows the end of a call may have been
  * made before it, so only later output counts. */
 static void check_batch(struct observer *o, const struct obs_node *n, const struct entry *entry,
@@ -65,7 +72,7 @@ static void check_batch(struct observer *o, const struct obs_node *n, const stru
     uint32_t gone = 0;
     struct command command;
     for (size_t cursor = 0; value_next(entry->value, &cursor, &command); commands++) {
-        struct observer_write *w = map_get(&n->writes, hash64_bytes(command.tag, command.payload));
+        struct observer_write *w = write_of(n, &command);
         if (w != NULL && !observer_made_by_node(o, &command)) {
             gone += w->ended == w->calls && turn > w->end_turn + 1;
             w->submitted = true;
@@ -84,7 +91,7 @@ static struct observer_write *first_write(const struct observer *o, const struct
     struct command command;
     size_t cursor = 0;
     return value_next(value, &cursor, &command) && !observer_made_by_node(o, &command)
-               ? map_get(&n->writes, hash64_bytes(command.tag, command.payload))
+               ? write_of(n, &command)
                : NULL;
 }
 

@@ -101,6 +101,7 @@ struct run_call {
     uint64_t timeout_us;
     uint64_t session; /* 0: none; see struct world */
     uint64_t sequence;
+    bool dated; /* The sequence is a date. */
 };
 
 struct run_answer {
@@ -133,6 +134,8 @@ struct world_ops {
     const char *(*finding)(struct world *w, uint32_t node);
     /* Only with users: the index that the node has applied; for node 0, the one that is chosen. */
     uint64_t (*applied)(struct world *w, uint32_t node);
+    /* Only with names: the date that the node has for sessions, however old, or 0 if it is down. */
+    uint64_t (*date)(struct world *w, uint32_t node);
 
     /* Opens a Watch stream in place of the last one of that number. run_watched comes for each
      * response, until run_stream_ended. After that the next two do nothing. */

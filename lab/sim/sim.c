@@ -210,6 +210,7 @@ static const struct world_ops ops = {
     .ask = sim_ask,
     .finding = sim_health_finding,
     .applied = sim_applied,
+    .date = sim_date,
     .watch = sim_watch,
     .send = sim_send,
     .read = sim_read,

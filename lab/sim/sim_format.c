@@ -13,7 +13,7 @@ enum { FORMAT_NEXT = FORMAT_NEWEST + 1 };
 
 static uint16_t format_of(uint8_t tag)
 {
-    return tag == TAG_DELETE ? FORMAT_NEXT : request_format(tag);
+    return (tag & ~TAG_DATED) == TAG_DELETE ? FORMAT_NEXT : request_format(tag);
 }
 
 void sim_format_options(const struct sim *sim, const struct node *n, struct replica_options *o)

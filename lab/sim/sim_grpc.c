@@ -253,12 +253,14 @@ static struct pipe_call *call_new(struct pipe_client *c, const struct run_call *
     const struct grpc_metadata metadata[] = {
         {bytes_str("synod-session"), bytes_str(session), false},
         {bytes_str("synod-sequence"), bytes_str(sequence), true},
+        {bytes_str("synod-dated"), bytes_str("true"), false},
     };
+    const uint32_t count = how->dated ? 3 : 2;
     struct pipe_call *call = xmalloc(sizeof *call);
     *call = (struct pipe_call) {c, .tag = how->tag, .floor = c->owner->model.acknowledged};
     if (!client_connect(c) ||
         grpc_call(c->pipe.client, methods[how->tag].path, how->timeout_us, metadata,
-                  how->session != 0 ? ARRAY_SIZE(metadata) : 0, call, &call->id) != OK) {
+                  how->session != 0 ? count : 0, call, &call->id) != OK) {
         free(call);
         return NULL;
     }
@@ -431,7 +433,7 @@ bool sim_grpc_busy(const struct sim_grpc *g)
 
 void sim_grpc_applied(struct sim_grpc *g, const struct command *command, int64_t revision)
 {
-    if (g != NULL && command->tag == TAG_PUT) {
+    if (g != NULL && (command->tag & ~TAG_DATED) == TAG_PUT) {
         flood_model_applied(&g->model, command->payload, revision);
     }
 }

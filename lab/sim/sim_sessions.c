@@ -51,7 +51,9 @@ void sim_sessions_check(struct sim *sim, const struct command *command)
     if (before == 0) {
         return;
     }
-    if (sessions_used_after(s, before) > sim->scenario->options[OPTION_SESSIONS]) {
+    if ((command->tag & TAG_DATED) != 0) {
+        run_fail(sim->run, "K2", "a command of a dated session was applied twice");
+    } else if (sessions_used_after(s, before) > sim->scenario->options[OPTION_SESSIONS]) {
         run_log_repeated(sim->run, run_write_name(command->session, command->sequence));
     } else {
         run_fail(sim->run, "K2",

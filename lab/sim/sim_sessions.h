@@ -1,8 +1,9 @@
 /*
  * sim_sessions.h - tells the exception to K2 from a violation.
  *
- * The chosen log may apply a client's command again only if enough other sessions were used in
- * between to evict its own. This module counts them itself, and trusts no session table.
+ * The chosen log may apply a client's command again only if it has no date, and enough other
+ * sessions were used in between to evict its own. This module counts them itself, and trusts no
+ * session table.
  */
 #ifndef SYNOD_LAB_SIM_SIM_SESSIONS_H
 #define SYNOD_LAB_SIM_SIM_SESSIONS_H

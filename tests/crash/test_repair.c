@@ -441,6 +441,45 @@ static bool is_raise(const struct entry *e)
            command.session == 0;
 }
 
+/* The heir's state is at revision 100, and its log has two more commands. */
+TEST(test_repair_leaps_to_the_clock_only_in_format_6_and_if_that_is_ahead)
+{
+    static const struct {
+        uint16_t format;
+        uint64_t clock;
+        uint8_t tag;
+        uint64_t awaited;
+    } cases[] = {
+        {6, 5000000, TAG_LEAP, 5000000},
+        {6, 103, TAG_LEAP, 102 + LEAP_REVISIONS},
+        {6, 102, TAG_RAISE, 0},
+        {5, 5000000, TAG_RAISE, 0},
+    };
+    struct value *value = value_numbered(1, 32);
+    struct entry log[] = {{1, 1, value}, {2, 1, value}, {3, 1, value}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const struct survivor heir = {
+            .identity = {.node = 1, .engine = ENGINE_RAFT},
+            .applied = 1,
+            .log = {.configuration = {.members = {.ids = {1, 2, 3}, .count = 3},
+                                      .format = cases[i].format,
+                                      .begun = true},
+                    .hard.commit = 2,
+                    .last = 3,
+                    .entries = log,
+                    .entries_count = 3}};
+        const struct repair_options options = {.revision = 100, .clock = cases[i].clock};
+        struct repair r;
+        struct command command;
+        assert_ok(repair_plan(&heir, 1, &options, &r));
+        assert_true(value_next(r.writes[0]->entries[1].value, &(size_t) {0}, &command));
+        assert_int_equal(command.tag, cases[i].tag);
+        assert_int_equal(r.clock_awaited, cases[i].awaited);
+        repair_release(&r);
+    }
+    value_unref(value);
+}
+
 /* Raft's figure 8, which few seeds reach: the older entry 2 may be the chosen one. */
 TEST(test_repair_keeps_the_value_that_loses_its_slot)
 {

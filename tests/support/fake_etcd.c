@@ -41,6 +41,8 @@ struct fake_etcd {
     bool synod;
     bool drops_unread;
     bool status_hangs;
+    uint64_t date;
+    bool date_is_old;
     bool holds;
     bool frozen;
     uint32_t handles;
@@ -103,6 +105,8 @@ static void answer_status(struct fake_etcd *f, struct grpc *g, uint32_t call)
     status.header = &header;
     status.version = "3.7.0";
     status.synod_engine = f->synod ? "raft" : "";
+    status.synod_date = f->date;
+    status.synod_date_is_old = f->date_is_old;
     reply(g, call, &status.base);
 }
 
@@ -148,6 +152,7 @@ static void on_begin(void *ctx, struct grpc *g, const struct grpc_begin *begin)
         if (bytes_equal(begin->metadata[i].name, bytes_str("synod-session"))) {
             call->session = parse_u64(begin->metadata[i].value);
         }
+        call->dated |= bytes_equal(begin->metadata[i].name, bytes_str("synod-dated"));
         if (bytes_equal(begin->metadata[i].name, bytes_str("synod-sequence"))) {
             call->sequence = parse_u64(begin->metadata[i].value);
         }
@@ -347,6 +352,12 @@ void fake_etcd_hold(struct fake_etcd *f)
 void fake_etcd_freeze(struct fake_etcd *f, bool frozen)
 {
     f->frozen = frozen;
+}
+
+void fake_etcd_date(struct fake_etcd *f, uint64_t date, bool is_old)
+{
+    f->date = date;
+    f->date_is_old = is_old;
 }
 
 void fake_etcd_hang_status(struct fake_etcd *f)

@@ -38,6 +38,7 @@ struct fake_call {
     uint64_t token; /* 0: none */
     size_t size;    /* of its last message */
     bool login;
+    bool dated;
     bool held; /* It has met FAKE_SILENCE, and is neither answered nor canceled yet. */
 };
 
@@ -67,6 +68,9 @@ void fake_etcd_answer(struct fake_etcd *f, uint32_t i, struct fake_answer answer
 
 /* A frozen server accepts connections and calls, but sends nothing until it thaws. */
 void fake_etcd_freeze(struct fake_etcd *f, bool frozen);
+
+/* What Status says of the date from now on. At first, there is none. */
+void fake_etcd_date(struct fake_etcd *f, uint64_t date, bool is_old);
 
 /* Status is not answered from now on: nobody knows what it is. */
 void fake_etcd_hang_status(struct fake_etcd *f);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "base/mem.h"
 #include "base/text/shell.h"
@@ -17,6 +18,7 @@
 #include "kv/cli/commands.h"
 #include "kv/datadir/layout.h"
 #include "kv/offline/node_repair.h"
+#include "kv/offline/revision_leap.h"
 #include "kv/server/server.h"
 
 enum { REPAIR_DATA_DIR, REPAIR_PLAN, REPAIR_YES };
@@ -94,9 +96,8 @@ static void tell(struct cli *cli, const struct node_repair *n)
     }
     cli_print(cli,
               "may be lost: every index from %" PRIu64 " on, with writes that were acknowledged\n"
-              "revisions:   leap ahead by the clock, at least by a billion; the history is "
-              "compacted\n",
-              r->held + 1);
+              "revisions:   leap ahead by the clock, at least by a %s; the history is compacted\n",
+              r->held + 1, r->clock_awaited != 0 ? "million" : "billion");
 }
 
 static int fail(struct cli *cli, int err)
@@ -138,6 +139,19 @@ static int confirm(struct cli *cli)
     return yes ? CLI_OK : cli_fail(cli, CLI_REFUSED, "nothing was changed");
 }
 
+/* A later restore begins at the clock, which must be above the repair's revisions by then. The wait
+ * comes before the change, so that an interrupted command cannot skip it. */
+static void await_clock(const struct node_repair *n)
+{
+    const uint64_t clock = revision_clock(u64_max(server_wall_us(), n->clock_us));
+    if (clock > n->repair.clock_awaited || n->repair.clock_awaited == 0) {
+        return;
+    }
+    const uint64_t ms = (n->repair.clock_awaited - clock) * REVISION_TICK_US / 1000 + 1;
+    cli_note("waiting %.1f s, until the clock has passed the new revision", (double) ms / 1000);
+    uv_sleep((unsigned) ms);
+}
+
 static int apply_locked(struct cli *cli, const struct cli_args *args, struct node_repair *n)
 {
     uint64_t id = strtoull(args->values[REPAIR_PLAN].text, NULL, 16);
@@ -161,6 +175,7 @@ static int apply_locked(struct cli *cli, const struct cli_args *args, struct nod
     if (code != CLI_OK) {
         return code;
     }
+    await_clock(n);
     if (node_repair_apply(n, &cli->failure) != OK) {
         error_advise(&cli->failure, "fix that, and run this command again");
         return cli_fail_error(cli, CLI_LOCAL);

@@ -240,17 +240,58 @@ static bool change(struct auth *t, struct order o)
     return true;
 }
 
+static void count_change(struct state *s)
+{
+    struct auth *t = s->auth;
+    t->changes++;
+    auth_settle(t);
+    state_mix(s, hash64_bytes(0, buf_bytes(&t->row)));
+    s->task.work += t->count;
+}
+
 static ProtobufCMessage *apply(struct run *run, const ProtobufCMessage *message)
 {
-    struct auth *t = run->state->auth;
     const struct order o = order_of(message);
-    if (change(t, o)) {
-        t->changes++;
-        auth_settle(t);
-        state_mix(run->state, hash64_bytes(0, buf_bytes(&t->row)));
-        run->state->task.work += t->count;
+    if (change(run->state->auth, o)) {
+        count_change(run->state);
     }
     return run_response(run, request_type_find(o.tag)->response);
+}
+
+/* A restore counts as the first enable. A user without a password never gets one, so none of those
+ * that are older than such a key has a password. */
+bool auth_key_is_weak(const struct state *s, bool unmarked)
+{
+    const struct auth *t = s->auth;
+    if (!t->enabled || t->enables != 1 || (t->since != 0 && !unmarked)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < t->count && t->facts[i]->kind == FACT_USER; i++) {
+        const struct fact *user = t->facts[i];
+        if (!bytes_empty(user->hash) && user->number < t->since) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct blob *auth_replace_key_new(const uint8_t key[AUTH_KEY_SIZE])
+{
+    Api__AuthEnableRequest request = API__AUTH_ENABLE_REQUEST__INIT;
+    request.synod_key = PB_DATA(bytes_of(key, AUTH_KEY_SIZE));
+    return pb_blob(&request.base);
+}
+
+/* It has the effect of a disable and an enable, without a moment in which the store is open. */
+static ProtobufCMessage *replace_key(struct run *run, const ProtobufCMessage *message)
+{
+    struct auth *t = run->state->auth;
+    if (auth_key_is_weak(run->state, true)) {
+        t->enabled = false;
+        (void) change(t, order_of(message)); /* An enable always changes a disabled table. */
+        count_change(run->state);
+    }
+    return run_response(run, &api__auth_enable_response__descriptor);
 }
 
 /* ---- reads; each has a result ---- */
@@ -362,6 +403,8 @@ static const struct request_type requests[] = {
     {TAG_ROLE_REVOKE, false, MESSAGES(role_revoke_permission), NULL, plan, apply},
     {TAG_ROLE_GET, true, MESSAGES(role_get), NULL, plan, read_role},
     {TAG_ROLE_LIST, true, MESSAGES(role_list), NULL, NULL, read_roles},
+    /* tag_of finds TAG_AUTH_ENABLE for this message, so it is planned like that. */
+    {TAG_AUTH_REPLACE_KEY, false, MESSAGES(enable), NULL, plan, replace_key},
 };
 
 const struct part auth_part = {

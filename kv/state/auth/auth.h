@@ -23,6 +23,14 @@ uint64_t auth_changes(const struct state *s);
 /* AUTH_KEY_SIZE bytes that sign tokens; empty while auth is off. Valid until the next command. */
 struct bytes auth_key(const struct state *s);
 
+/* Whether the key may be one that a restore has derived from a snapshot of etcd without passwords,
+ * as everybody can who knows the data. Since format 6, a restore marks such a key. With `unmarked`,
+ * this also finds older ones, and a few random keys that look the same. */
+bool auth_key_is_weak(const struct state *s, bool unmarked);
+
+/* Returns the payload of a TAG_AUTH_REPLACE_KEY, which ends all logins if the key is still weak. */
+struct blob *auth_replace_key_new(const uint8_t key[AUTH_KEY_SIZE]);
+
 /* The user of this name, as one who logs in now; user 0: there is none. *ret_hash is that of its
  * password, valid until the next command; empty: it has none. */
 struct caller auth_login(const struct state *s, struct bytes name, struct bytes *ret_hash);

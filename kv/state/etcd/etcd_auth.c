@@ -217,7 +217,7 @@ int etcd_auth_import_finish(struct etcd_auth_import *import, const uint8_t token
      * `changes`, so it must not be below the number of an imported one. */
     t->changes = u64_max(u64_min(import->revision, CHANGES_MAX), import->users + 1);
     t->enables = 1;
-    t->since = t->changes;
+    t->since = t->enabled && !import->has_password ? 0 : t->changes; /* See auth_key_is_weak. */
     memcpy(t->key, token_key, AUTH_KEY_SIZE);
     auth_settle(t);
     auth_rows(import->state, rows, meta);

@@ -60,9 +60,7 @@ void leases_foresee(struct state *s, const struct command *command)
 {
     struct command plain = *command;
     ASSERT(state_paused_command(s) != 0);
-    if ((command->tag & TAG_WITH_CALLER) != 0) {
-        (void) command_open(&plain);
-    }
+    (void) command_open(&plain);
     switch (plain.tag) {
     case TAG_PUT:
     case TAG_TXN:

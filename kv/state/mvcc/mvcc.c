@@ -138,7 +138,7 @@ void state_look_ahead(struct state *s, const struct command *commands, uint32_t 
     for (const struct command *c = commands; c < commands + count; c++) {
         struct reader r;
         reader_init(&r, c->payload);
-        bool put = (c->tag & ~TAG_WITH_CALLER) == TAG_PUT;
+        bool put = request_plain_tag(c->tag) == TAG_PUT;
         if ((put || c->tag == TAG_RANGE) && reader_u8(&r) == KEY_FIELD) {
             keys[keys_count] = reader_bytes(&r, (size_t) reader_varint(&r));
             keys_count += !r.failed;
@@ -491,13 +491,25 @@ static int mvcc_restore_done(struct state *s)
 
 #define RAISE_CLOCK_END (INT64_C(1) << 53) /* the year 2255; JavaScript holds no more */
 
-static struct ProtobufCMessage *apply_raise(struct run *run, const struct ProtobufCMessage *message)
+static struct ProtobufCMessage *skip_revisions(struct run *run,
+                                               const struct ProtobufCMessage *message,
+                                               int64_t count_min)
 {
     int64_t asked = ((const Api__CompactionRequest *) message)->revision;
-    int64_t least = state_revision(run->state) + RAISE_REVISIONS;
+    int64_t least = state_revision(run->state) + count_min;
     state_begin_at(run->state, asked > least && asked < RAISE_CLOCK_END ? asked : least);
     state_mix(run->state, (uint64_t) state_revision(run->state));
     return run_response(run, &api__compaction_response__descriptor);
+}
+
+static struct ProtobufCMessage *apply_raise(struct run *run, const struct ProtobufCMessage *message)
+{
+    return skip_revisions(run, message, RAISE_REVISIONS);
+}
+
+static struct ProtobufCMessage *apply_leap(struct run *run, const struct ProtobufCMessage *message)
+{
+    return skip_revisions(run, message, LEAP_REVISIONS);
 }
 
 static const struct request_type requests[] = {
@@ -515,6 +527,8 @@ static const struct request_type requests[] = {
      &api__compaction_response__descriptor, NULL, mvcc_plan_compact, mvcc_compact},
     {TAG_RAISE, false, &api__compaction_request__descriptor, &api__compaction_response__descriptor,
      NULL, NULL, apply_raise},
+    {TAG_LEAP, false, &api__compaction_request__descriptor, &api__compaction_response__descriptor,
+     NULL, NULL, apply_leap},
 };
 
 const struct part mvcc_part = {

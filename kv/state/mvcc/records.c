@@ -103,8 +103,8 @@ static const struct record *ring_find(const struct records *r, struct revision r
     if (before < 0 || behind < 0) {
         return NULL;
     }
-    if ((uint64_t) (before + behind) >= r->end - r->first) {
-        before = behind = 0; /* TAG_RAISE has skipped more revisions than a ring ever holds */
+    if (r->after_leap > r->first) {
+        before = behind = 0; /* A repair has skipped revisions, so the distances say nothing. */
     }
     uint64_t low = r->first + (uint64_t) before;
     uint64_t high = r->end - (uint64_t) behind;
@@ -194,8 +194,10 @@ void records_release(struct records *r)
 uint8_t *records_add(struct records *r, struct revision revision, size_t size)
 {
     ASSERT(size > 0);
-    ASSERT(r->first == r->end || ring_at(r, r->end - 1)->main == revision.main - !revision.sub ||
-           ring_at(r, r->end - 1)->main < revision.main - RAISE_REVISIONS);
+    if (r->first < r->end && ring_at(r, r->end - 1)->main != revision.main - !revision.sub) {
+        ASSERT(ring_at(r, r->end - 1)->main < revision.main - LEAP_REVISIONS);
+        r->after_leap = r->end;
+    }
     if (r->end % BLOCK_ROWS == 0) {
         block_add(r);
     }

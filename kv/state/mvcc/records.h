@@ -28,6 +28,7 @@ struct records {
     uint64_t durable;
     uint64_t flushed;
     uint64_t end;
+    uint64_t after_leap; /* the number of the first row after the latest gap in the revisions */
     struct blob *chunk; /* where the next small row goes */
     size_t chunk_used;
     size_t pending_bytes; /* of row keys and rows, as the next */

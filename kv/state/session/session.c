@@ -132,7 +132,9 @@ static enum session_verdict client_check(const struct session_table *t, uint64_t
     }
     const struct session_answer *a = &c->answers[sequence % SESSION_ANSWERS];
     if (a->sequence != sequence) {
-        return SESSION_APPLY; /* overtaken by a later one */
+        /* A later one has overtaken it. But a dated session has one command under way, so this
+         * is a late copy from before an eviction. */
+        return c->dated ? SESSION_EXPIRED : SESSION_APPLY;
     }
     *ret_answer = a;
     return SESSION_DUPLICATE;
@@ -152,6 +154,28 @@ enum session_verdict session_check(const struct session_table *t, uint64_t id, u
     return verdict;
 }
 
+enum session_verdict session_check_dated(const struct session_table *t, uint64_t id,
+                                         uint64_t sequence,
+                                         const struct session_answer **ret_answer)
+{
+    ASSERT((id & SESSION_CLIENT_BIT) != 0);
+    if (sequence > session_date(t)) {
+        return SESSION_EXPIRED; /* The date is from before a restore or a repair. */
+    }
+    if (map_get(&t->by_id, id) == NULL) {
+        return sequence > t->evicted_use ? SESSION_APPLY : SESSION_EXPIRED;
+    }
+    return client_check(t, id, sequence, ret_answer);
+}
+
+void session_set_dated(struct session_table *t, uint64_t id)
+{
+    struct client_session *c = map_get(&t->by_id, id);
+    ASSERT(c != NULL && list_node_linked(&c->dirty_node));
+    ASSERT(c->last_use == t->clock);
+    c->dated = true;
+}
+
 struct client_session *session_client_insert(struct session_table *t, uint64_t id)
 {
     struct client_session *c = xcalloc(1, sizeof *c);
@@ -168,6 +192,10 @@ static void client_remove_oldest(struct session_table *t)
     if (list_node_linked(&c->dirty_node)) {
         list_remove(&c->dirty_node);
         t->dirty_count--;
+    }
+    if (c->dated) { /* Older formats have no row for this, and no dated sessions. */
+        t->evicted_use = c->last_use;
+        t->evicted_use_dirty = true;
     }
     (void) map_remove(&t->by_id, c->id);
     ARRAY_GROW(t->removed, t->removed_count, t->removed_capacity);
@@ -248,7 +276,7 @@ uint32_t session_clients(const struct session_table *t)
 
 uint32_t session_count(const struct session_table *t)
 {
-    return session_clients(t) + t->nodes_count;
+    return session_clients(t) + t->nodes_count + (t->evicted_use != 0);
 }
 
 uint64_t session_clock(const struct session_table *t)
@@ -256,9 +284,14 @@ uint64_t session_clock(const struct session_table *t)
     return t->clock;
 }
 
+uint64_t session_date(const struct session_table *t)
+{
+    return t->clock + 1;
+}
+
 uint32_t session_dirty(const struct session_table *t)
 {
-    uint32_t count = t->dirty_count + t->removed_count;
+    uint32_t count = t->dirty_count + t->removed_count + t->evicted_use_dirty;
     for (uint32_t i = 0; i < t->nodes_count; i++) {
         count += t->nodes[i]->dirty;
     }

@@ -15,9 +15,14 @@
  * makes the session known (again), and is applied then. A client has at most SESSION_ANSWERS
  * commands under way: the answers of that many sequences below the highest seen are kept; older
  * ones are expired. Beyond sessions_max the table evicts the least recently used session, by order
- * in the log. A retry of sequence 1 is applied twice if its session was evicted in between, whether
- * the client retries or a node has proposed its batch twice. That takes sessions_max other sessions
- * between the two.
+ * in the log. A late copy of sequence 1 then looks like a new session, and is applied again.
+ *
+ * Dated sessions rule that out. The table's clock counts the uses of client sessions, and a date is
+ * the clock plus 1. The client has one command under way, and its sequence is a date that was
+ * reached before the first copy left. Once it is applied, the session's last use is therefore at
+ * least its sequence. The table remembers the last use of the newest dated session that it has
+ * evicted, and only a sequence above that opens a session. An old date is thus never unsafe, but
+ * may be refused. 1 is always a date, and so is the successor of an answered sequence.
  *
  * Row of a session (after the frame of kv/state/rows.h); the row id of a node session is the
  * node id << 32, so a new incarnation replaces the row:
@@ -27,6 +32,8 @@
  *     client: 2 u8 | last use u64 | highest u64 | count u8 | count times, by sequence:
  *             highest - sequence u8 | -err varint | user varint | tag u8 | kept u8 |
  *             detail size varint, detail
+ *     dated:  3 u8 | as for a client
+ *     id 0:   4 u8 | last use of the newest evicted dated session u64; once there is one
  *
  * kept: 0 no detail, 3 detail of this version. An answer with another number is expired: what
  * earlier versions kept (1, 2) cannot be read any more.
@@ -83,6 +90,14 @@ void session_table_free(struct session_table *t); /* NULL is legal */
 enum session_verdict session_check(const struct session_table *t, uint64_t id, uint64_t sequence,
                                    const struct session_answer **ret_answer);
 
+/* As session_check, for a client's command whose sequence is a date. */
+enum session_verdict session_check_dated(const struct session_table *t, uint64_t id,
+                                         uint64_t sequence,
+                                         const struct session_answer **ret_answer);
+
+/* Call it after session_applied if the sequence of a client's command was a date. */
+void session_set_dated(struct session_table *t, uint64_t id);
+
 /* The command, for which session_check said SESSION_APPLY, is applied. The answer is kept for
  * client sessions (its detail is copied), else not looked at. */
 void session_applied(struct session_table *t, uint64_t id, uint64_t sequence,
@@ -95,10 +110,11 @@ const struct session_answer *session_last(const struct session_table *t, uint64_
 void session_used(struct session_table *t, uint64_t id);
 
 uint32_t session_clients(const struct session_table *t);
-uint32_t session_count(const struct session_table *t); /* of clients and nodes: of rows */
+uint32_t session_count(const struct session_table *t); /* of all rows */
 
 /* Counts uses of client sessions; orders them. */
 uint64_t session_clock(const struct session_table *t);
+uint64_t session_date(const struct session_table *t); /* the newest one that has been reached */
 
 /* Adds the rows that changed since the last call. */
 void session_rows(struct session_table *t, struct rows *rows);

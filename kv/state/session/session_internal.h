@@ -23,6 +23,7 @@ struct client_session {
     uint64_t id;
     uint64_t last_use;
     uint64_t highest;
+    bool dated;
     struct session_answer answers[SESSION_ANSWERS]; /* at sequence % SESSION_ANSWERS; 0: none */
 };
 
@@ -35,6 +36,8 @@ struct session_table {
     uint32_t dirty_count; /* clients */
     uint32_t clients_max;
     uint64_t clock;
+    uint64_t evicted_use;   /* the last use of the newest evicted dated session, or 0 */
+    bool evicted_use_dirty;
     uint64_t rows_expected; /* while restoring */
     uint64_t *removed;      /* client ids whose row is to be deleted */
     uint32_t removed_count;

@@ -11,7 +11,8 @@
 #include "kv/state/session/session_internal.h"
 #include "kv/state/state_internal.h"
 
-enum { SESSION_NODE = 1, SESSION_CLIENT = 2, KEPT = 3, ROW_BYTES = 128 /* about */ };
+enum { SESSION_NODE = 1, SESSION_CLIENT = 2, SESSION_DATED = 3, SESSION_EVICTED = 4 };
+enum { KEPT = 3, ROW_BYTES = 128 /* about */ };
 
 static void put_u64(struct buf *b, uint64_t v)
 {
@@ -59,7 +60,7 @@ static void client_encode(const struct client_session *c, struct buf *b)
         count =
             (uint8_t) (count + (a->sequence != 0 && c->highest - a->sequence < SESSION_ANSWERS));
     }
-    put_u8(b, SESSION_CLIENT);
+    put_u8(b, c->dated ? SESSION_DATED : SESSION_CLIENT);
     put_u64(b, c->last_use);
     put_u64(b, c->highest);
     put_u8(b, count);
@@ -97,6 +98,13 @@ void session_rows(struct session_table *t, struct rows *rows)
 {
     struct buf b;
     buf_init(&b, SIZE_MAX / 2);
+    if (t->evicted_use_dirty) {
+        begin_row(&b);
+        put_u8(&b, SESSION_EVICTED);
+        put_u64(&b, t->evicted_use);
+        add_row(rows, 0, &b);
+        t->evicted_use_dirty = false;
+    }
     for (uint32_t i = 0; i < t->nodes_count; i++) {
         struct node_session *s = t->nodes[i];
         if (s->dirty) {
@@ -152,12 +160,13 @@ static int node_restore(struct session_table *t, uint64_t id, struct reader *r)
     return r->failed || s->mark >= ROW_COUNTER_END ? ERR_CORRUPT : OK;
 }
 
-static int client_restore(struct session_table *t, uint64_t id, struct reader *r)
+static int client_restore(struct session_table *t, uint64_t id, bool dated, struct reader *r)
 {
     if (map_get(&t->by_id, id) != NULL) {
         return ERR_CORRUPT;
     }
     struct client_session *c = session_client_insert(t, id);
+    c->dated = dated;
     c->last_use = reader_u64(r);
     c->highest = reader_u64(r);
     uint8_t count = reader_u8(r);
@@ -194,10 +203,16 @@ int session_restore_row(struct session_table *t, uint64_t id, struct bytes row)
     reader_init(&r, rest);
     uint8_t kind = reader_u8(&r);
     bool client = (id & SESSION_CLIENT_BIT) != 0;
-    if (r.failed || kind != (client ? SESSION_CLIENT : SESSION_NODE)) {
-        return ERR_CORRUPT;
+    if (client && (kind == SESSION_CLIENT || kind == SESSION_DATED)) {
+        err = client_restore(t, id, kind == SESSION_DATED, &r);
+    } else if (!client && kind == SESSION_NODE) {
+        err = node_restore(t, id, &r);
+    } else if (id == 0 && kind == SESSION_EVICTED) {
+        t->evicted_use = reader_u64(&r);
+        err = r.failed || t->evicted_use == 0 ? ERR_CORRUPT : OK;
+    } else {
+        err = ERR_CORRUPT;
     }
-    err = client ? client_restore(t, id, &r) : node_restore(t, id, &r);
     if (err == OK && reader_left(&r) != 0) {
         err = ERR_CORRUPT;
     }
@@ -220,8 +235,8 @@ int session_restore_done(struct session_table *t)
 {
     uint32_t count = session_clients(t);
     struct client_session **all = xcalloc((size_t) count + 1, sizeof all[0]);
-    int err = OK;
-    uint64_t last = 0;
+    int err = t->evicted_use <= t->clock ? OK : ERR_CORRUPT;
+    uint64_t last = t->evicted_use;
     for (uint32_t i = 0; i < count; i++) {
         all[i] = list_entry(list_pop_front(&t->clients), struct client_session, node);
     }

@@ -34,9 +34,7 @@ def test_a_long_key_is_not_cut_into_the_name_of_another(c):
     assert code == NOT_MET and error.endswith("because the key does not exist; its revision is 0\n")
 
 
-def test_a_first_write_whose_session_is_evicted_applies_once_but_exits_with_8(c):
-    """docs/guide/guarantees.md names this limit: the server takes the retry for the start of a new session."""
-
+def test_a_first_write_whose_session_is_evicted_applies_once_and_is_not_called_lost(c):
     def evict_and_hang_up(client):
         for _ in range(SESSIONS_MAX):
             c.put("another session", "1")
@@ -45,7 +43,7 @@ def test_a_first_write_whose_session_is_evicted_applies_once_but_exits_with_8(c)
     c.put("i", "the old value")
     words = "put", "i", "new", "--if-value=the old value", "--prev-kv"
     result = lose_response(c, words, b"the old value", evict_and_hang_up)
-    assert (result.returncode, result.stdout) == (NOT_MET, b"i\nnew\n"), result
+    assert (result.returncode, result.stdout) == (TIMED_OUT, b""), result
     assert c.get("i") == "new" and kvs(c, "i")[0]["version"] == 2
 
 

@@ -7,10 +7,13 @@ import re
 import resource
 import shutil
 import subprocess
+import time
 
 from commands import Newcomer, curl, said, wait_members
 from repairing import FAST, files, grow, plan, planned, repair
 from synod_cluster import LOCAL, OK, REFUSED, SYNOD, USAGE, Cluster, synod, wait_for
+
+YEAR_2026 = 1767225600
 
 
 def revision(c, node):
@@ -67,7 +70,8 @@ def test_an_old_majority_that_went_on_stops_and_harms_nobody():
         repair(c, c[5])
         c[1].start()
         ends(c[1], "repaired without this node")
-        assert c.get("a", node=5) == "1" and revision(c, 5) > seen + 10**9
+        assert c.get("a", node=5) == "1" and revision(c, 5) > seen + 10**6
+        assert revision(c, 5) < (time.time() - YEAR_2026) * 100_000  # where a restore would begin
 
 
 def test_two_of_five_merge_their_logs_and_the_second_joins_again():

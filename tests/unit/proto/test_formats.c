@@ -68,6 +68,8 @@ static const struct {
     {4, "Type", "0 1 2"},
     {4, "UserAddOptions", "1"},
     {5, "version of value rows", "128"},
+    {6, "command", "17 46"},
+    {6, "flag of commands", "64"},
 };
 
 /* Of the lines above, by format. A format gets one when a release has it. */
@@ -120,7 +122,7 @@ static void find_fields(const ProtobufCMessageDescriptor *message)
 static void find_all(void)
 {
     for (uint8_t n = 0; n < TAG_WITH_CALLER; n++) {
-        if (request_is_command(n)) {
+        if (n < TAG_DATED && request_is_command(n)) {
             (void) find("command", n);
             find_fields(request_type_find(n)->request);
         }
@@ -143,6 +145,7 @@ static void find_all(void)
     }
     find_fields(&synod__peer__peer_hello__descriptor);
     find_fields(&synod__peer__peer_message__descriptor);
+    (void) find("flag of commands", TAG_DATED);
     (void) find("version of state rows", ROW_FORMAT);
     (void) find("version of value rows", VALUE_ROW_VERSION);
     (void) find("version of the log", LOGROW_VERSION);
@@ -184,8 +187,10 @@ TEST(test_formats_each_kind_has_one_and_none_is_gone)
         }
     }
     assert_int_equal(found_count, count);
-    for (uint8_t tag = 0; tag < TAG_WITH_CALLER; tag++) {
-        assert_int_equal(request_format(tag), promised("command", tag));
+    for (uint8_t tag = 0; tag < TAG_DATED; tag++) {
+        const uint16_t format = promised("command", tag);
+        assert_int_equal(request_format(tag), format);
+        assert_int_equal(request_format(tag | TAG_DATED), format == 0 ? 0 : u64_max(format, 6));
     }
 }
 

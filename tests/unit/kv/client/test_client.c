@@ -169,6 +169,15 @@ static void run(void)
     }
 }
 
+/* As run, but time passes quickly whenever the sockets have nothing more to say. */
+static void run_in_steps(void)
+{
+    for (uint32_t i = 1; open_calls > 0; i++) {
+        turn(UV_RUN_NOWAIT);
+        pass(i % 50 == 0 && fake_etcd_accepted(servers[0]) > 0 ? ATTEMPT_MS / 4 : 0);
+    }
+}
+
 /* Until that server has so many calls. */
 static void run_until_called(uint32_t server, uint32_t calls)
 {
@@ -499,15 +508,15 @@ TEST(test_client_write_leaves_a_server_that_hangs_altogether)
 {
     start_servers(2, true);
     fake_etcd_hang_status(servers[0]);
-    fake_etcd_then(servers[0], silence);
+    fake_etcd_date(servers[1], 70, false);
+    step_ms = TIMEOUT_MS;
     start_client();
     (void) begin(true, TIMEOUT_MS);
-    run_until_called(0, 1);
-    pass(ATTEMPT_MS);
-    run();
+    run_in_steps();
     assert_int_equal(results[0].r.outcome, CLIENT_OK);
     assert_int_equal(results[0].r.endpoint, 1);
-    assert_int_equal(fake_etcd_call(servers[1], 0).sequence, 1);
+    assert_int_equal(fake_etcd_calls(servers[0]), 0);
+    assert_int_equal(fake_etcd_call(servers[1], 0).sequence, 70);
 }
 
 TEST(test_client_repeated_write_leaves_a_frozen_server_that_accepts_its_connection)
@@ -690,11 +699,11 @@ TEST(test_client_writes_side_by_side_have_sessions_of_their_own)
     }
 }
 
+static const struct fake_answer expired = {FAKE_STATUS, GRPC_FAILED_PRECONDITION,
+                                           "synod: session expired: start a new one"};
+
 TEST(test_client_expired_session_is_replaced_if_the_write_was_sent_once)
 {
-    static const struct fake_answer expired = {FAKE_STATUS, GRPC_FAILED_PRECONDITION,
-                                               "synod: session expired: start a new one"};
-
     start_servers(1, true);
     start_client();
     assert_int_equal(call(true)->outcome, CLIENT_OK);
@@ -706,6 +715,113 @@ TEST(test_client_expired_session_is_replaced_if_the_write_was_sent_once)
     fake_etcd_then(servers[0], expired);
     assert_int_equal(call(true)->outcome, CLIENT_REFUSED);
     assert_true(results[2].r.unknown);
+}
+
+static void assert_dated(uint32_t server, uint32_t call, uint64_t date)
+{
+    assert_true(fake_etcd_call(servers[server], call).dated);
+    assert_int_equal(fake_etcd_call(servers[server], call).sequence, date);
+}
+
+TEST(test_client_write_in_doubt_keeps_its_date)
+{
+    start_servers(2, true);
+    fake_etcd_date(servers[0], 50, false);
+    fake_etcd_date(servers[1], 90, false);
+    fake_etcd_then(servers[0], timed_out);
+    start_client();
+    assert_int_equal(call(true)->outcome, CLIENT_OK);
+    assert_dated(0, 0, 50);
+    assert_dated(1, 0, 50);
+    assert_int_equal(call(true)->outcome, CLIENT_OK);
+    assert_dated(1, 1, 90);
+}
+
+TEST(test_client_write_passes_a_node_whose_date_is_old)
+{
+    start_servers(2, true);
+    fake_etcd_date(servers[0], 5, true);
+    fake_etcd_date(servers[1], 90, false);
+    start_client();
+    assert_int_equal(call(true)->outcome, CLIENT_OK);
+    assert_int_equal(fake_etcd_calls(servers[0]), 0);
+    assert_dated(1, 0, 90);
+}
+
+TEST(test_client_write_takes_the_newest_date_if_all_are_old)
+{
+    start_servers(2, true);
+    fake_etcd_date(servers[0], 90, true);
+    fake_etcd_date(servers[1], 5, true);
+    start_client();
+    assert_int_equal(call(true)->outcome, CLIENT_OK);
+    assert_dated(1, 0, 90);
+}
+
+TEST(test_client_write_gets_the_oldest_date_if_status_hangs_everywhere)
+{
+    for (uint32_t count = 1; count <= 2; count++) {
+        restart(count, false);
+        for (uint32_t i = 0; i < count; i++) {
+            fake_etcd_hang_status(servers[i]);
+        }
+        step_ms = TIMEOUT_MS;
+        start_client();
+        (void) begin(true, TIMEOUT_MS);
+        run_in_steps();
+        assert_int_equal(results[0].r.outcome, CLIENT_OK);
+        assert_dated((uint32_t) results[0].r.endpoint, 0, 1);
+    }
+}
+
+/* A restore sets the date back. */
+TEST(test_client_write_after_a_pause_asks_for_the_date_again)
+{
+    start_servers(1, true);
+    fake_etcd_date(servers[0], 50, false);
+    start_client();
+    assert_int_equal(call(true)->outcome, CLIENT_OK);
+    fake_etcd_date(servers[0], 7, false);
+    assert_int_equal(call(true)->outcome, CLIENT_OK);
+    assert_dated(0, 1, 51);
+    pass(2000);
+    assert_int_equal(call(true)->outcome, CLIENT_OK);
+    assert_dated(0, 2, 7);
+    assert_true(fake_etcd_call(servers[0], 2).session != fake_etcd_call(servers[0], 1).session);
+}
+
+TEST(test_client_write_whose_new_date_is_refused_is_sent_once_without_a_session)
+{
+    for (int lost = 0; lost < 2; lost++) {
+        restart(2, true);
+        fake_etcd_date(servers[0], 50, false);
+        fake_etcd_then(servers[0], expired);
+        fake_etcd_then(servers[0], lost ? timed_out : fine);
+        start_client();
+        assert_int_equal(call(true)->outcome, lost ? CLIENT_REFUSED : CLIENT_OK);
+        assert_int_equal(results[0].r.unknown, lost);
+        assert_int_equal(fake_etcd_call(servers[0], 1).session, 0);
+        assert_int_equal(fake_etcd_calls(servers[0]) + fake_etcd_calls(servers[1]), 2);
+    }
+}
+
+TEST(test_client_write_waits_for_its_first_copy_if_the_second_has_expired)
+{
+    start_servers(2, true);
+    fake_etcd_date(servers[0], 50, false);
+    fake_etcd_date(servers[1], 90, false);
+    fake_etcd_then(servers[0], silence);
+    fake_etcd_then(servers[1], expired);
+    fake_etcd_hold(servers[1]);
+    start_client();
+    (void) begin(true, TIMEOUT_MS);
+    run_until_called(0, 1);
+    pass(ATTEMPT_MS);
+    run_until_called(1, 2);
+    assert_dated(1, 1, 50);
+    fake_etcd_answer(servers[0], 0, fine);
+    run();
+    assert_int_equal(results[0].r.outcome, CLIENT_OK);
 }
 
 TEST(test_client_nobody_there_is_unreachable_at_once)

@@ -143,11 +143,27 @@ TEST(test_client_token_that_all_nodes_refuse_costs_one_login)
 TEST(test_client_slow_etcd_gets_one_copy_and_may_still_answer_it)
 {
     rig_start(false, NULL, 1);
-    fake_etcd_hang_status(rig.servers[0]);
     begin_write(1);
     for (uint32_t i = 0; i < SERVERS; i++) {
         be_late();
     }
+    assert_held(1, 0, 0);
+    answer(0, fine);
+    assert_ended(CLIENT_OK, 0, false);
+}
+
+TEST(test_client_write_gets_one_copy_if_no_server_says_what_it_is)
+{
+    rig_start(false, NULL, 1);
+    for (uint32_t i = 0; i < SERVERS; i++) {
+        fake_etcd_hang_status(rig.servers[i]);
+    }
+    begin_write(1);
+    for (uint32_t i = 0; i < SERVERS; i++) {
+        be_late();
+    }
+    assert_held(1, 0, 0);
+    be_late();
     assert_held(1, 0, 0);
     answer(0, fine);
     assert_ended(CLIENT_OK, 0, false);

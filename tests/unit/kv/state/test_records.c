@@ -141,6 +141,18 @@ TEST(test_records_are_found_on_both_sides_of_a_raise)
     assert_false(has((struct revision){4, 0}));
 }
 
+TEST(test_records_are_found_beside_a_leap_that_is_shorter_than_the_ring)
+{
+    add((struct revision) {2, 0}, 8);
+    add((struct revision) {3 + LEAP_REVISIONS, 0}, 8);
+    for (int64_t sub = 0; sub < LEAP_REVISIONS + 5; sub++) {
+        add((struct revision) {4 + LEAP_REVISIONS, sub}, 8);
+    }
+    assert_true(has((struct revision) {2, 0}));
+    assert_true(has((struct revision) {3 + LEAP_REVISIONS, 0}));
+    assert_true(has((struct revision) {4 + LEAP_REVISIONS, 0}));
+}
+
 TEST(test_records_large_flush_lends_all_rows_and_is_trimmed_in_steps)
 {
     enum { ROWS = 50000 };

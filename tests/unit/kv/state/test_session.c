@@ -242,6 +242,60 @@ static void expect_same(const struct session_table *a, const struct session_tabl
     }
 }
 
+static enum session_verdict check_dated(const struct session_table *t, uint64_t id, uint64_t date)
+{
+    const struct session_answer *answer = NULL;
+    return session_check_dated(t, id, date, &answer);
+}
+
+static void apply_dated(struct session_table *t, uint64_t id, uint64_t date)
+{
+    assert_int_equal(check_dated(t, id, date), SESSION_APPLY);
+    session_applied(t, id, date, &(struct session_answer) {.err = OK});
+    session_set_dated(t, id);
+    assert_int_equal(check_dated(t, id, date), SESSION_DUPLICATE);
+}
+
+static struct session_table *restarted(struct session_table *t, struct disk *d)
+{
+    disk_write(d, t);
+    assert_int_equal(d->count, session_count(t));
+    struct session_table *again = disk_read(d, 1, session_clock(t));
+    session_table_free(t);
+    return again;
+}
+
+TEST(test_session_dated_command_is_refused_after_its_eviction_and_a_reopening)
+{
+    struct disk d = {0};
+    struct session_table *t = session_table_new(1);
+    assert_int_equal(check_dated(t, CLIENT(1), 2), SESSION_EXPIRED); /* not reached yet */
+    apply_dated(t, CLIENT(1), 1);
+    assert_int_equal(check_dated(t, CLIENT(1), 3), SESSION_EXPIRED);
+    t = restarted(t, &d);
+    apply(t, CLIENT(2), 1); /* A session without a date evicts it. */
+    t = restarted(t, &d);
+    assert_int_equal(check_dated(t, CLIENT(1), 1), SESSION_EXPIRED);
+    apply_dated(t, CLIENT(1), 2);
+    t = restarted(t, &d);
+    assert_int_equal(check_dated(t, CLIENT(1), 1), SESSION_EXPIRED);
+    assert_int_equal(check(t, CLIENT(1), 1), SESSION_EXPIRED);
+    apply_dated(t, CLIENT(3), session_date(t));
+    session_table_free(t);
+    disk_release(&d);
+}
+
+/* Older formats have no row that could remember it. */
+TEST(test_session_eviction_without_a_date_leaves_no_trace)
+{
+    struct session_table *t = session_table_new(1);
+    apply(t, CLIENT(1), 1);
+    apply(t, CLIENT(2), 1);
+    assert_int_equal(session_count(t), 1);
+    apply_dated(t, CLIENT(3), 1);
+    session_table_free(t);
+}
+
 /* One table is written and restored at random points, the other never: they decide the same. */
 TEST(test_session_restored_table_decides_the_same)
 {
