@@ -486,6 +486,25 @@ static bool is_stuck_voter(const struct inquiry *in, const Api__ConfigurationMem
     return false;
 }
 
+/* An upgrade is not finished until the format is raised, because some fixes need that. */
+static void explain_format(struct inquiry *in)
+{
+    const struct why_view *witness = in->quorum.witness;
+    uint32_t supported = witness->status->synod_format_max;
+    for (size_t i = 0; i < members_count(witness->known); i++) {
+        const Api__ConfigurationMember *m = witness->known->members[i];
+        if (!m->invited && m->format_max < supported) {
+            supported = m->format_max;
+        }
+    }
+    if (in->quorum.serves && supported > witness->status->synod_format) {
+        findings_add(&in->list, FINDING_WARNING, "cluster",
+                     "it runs format %u, which lacks fixes that all members support; once you no "
+                     "longer need to roll back, finish the upgrade with 'synod cluster format %u'",
+                     witness->status->synod_format, supported);
+    }
+}
+
 static void explain_quorum(struct inquiry *in)
 {
     const struct why_quorum *q = &in->quorum;
@@ -812,6 +831,7 @@ Api__WhyResponse *why_explain(const struct why_views *given, struct arena *arena
             explain_present(&in, known->members[i], view);
         }
     }
+    explain_format(&in);
     Api__WhyResponse *response = arena_alloc(arena, sizeof *response);
     api__why_response__init(response);
     response->verdict = PB_TEXT(verdict(&in.quorum, "", arena));
