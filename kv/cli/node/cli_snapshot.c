@@ -58,24 +58,12 @@ static void close_file(struct snapshot_file *f)
     }
 }
 
-static void warn_of_weak_key(const struct cli *cli)
-{
-    cli_note("synod %s: warning: no user has a password, so whoever can read all of this data can "
-             "derive the key that signs login tokens; before you set any password in the new "
-             "cluster, run 'synod auth disable' and then 'synod auth enable', which makes a random "
-             "key",
-             cli->command->name);
-}
-
 /* Reports where Synod's copy of a file of etcd differs from it, or needs a setting. */
 static void warn_of_changes(struct cli *cli, const struct etcd_summary *s)
 {
     const char *command = cli->command->name;
     if (s->corrupt) {
         cli_note("synod %s: warning: " ETCD_FILE_CORRUPT, command);
-    }
-    if (s->weak_key) {
-        warn_of_weak_key(cli);
     }
     for (uint64_t i = 0; i < u64_min(s->detached, ETCD_FILE_EXAMPLES); i++) {
         cli_note("synod %s: warning: the lease %016" PRIx64 " of the key '%s' is not in the file",

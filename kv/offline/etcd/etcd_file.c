@@ -348,7 +348,6 @@ static int conclude(struct survey *s)
     }
     e->summary.users = s->auth.users;
     e->summary.roles = s->auth.roles;
-    e->summary.weak_key = auth_enabled(s->auth.state) && !s->auth.has_password;
     e->summary.dropped = s->auth.dropped;
     return etcd_auth_import_finish(&s->auth, s->token_key, &e->last_rows, meta);
 }

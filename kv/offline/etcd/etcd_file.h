@@ -28,7 +28,6 @@ struct etcd_summary {
     uint64_t dropped;  /* permissions that allow nothing */
     uint64_t detached; /* keys whose lease is not in the file */
     bool corrupt;      /* the CORRUPT alarm is active for some member */
-    bool weak_key;     /* Auth is on, and no password's salt makes the token key a secret. */
     struct etcd_example {
         char key[ETCD_FILE_EXAMPLE_SIZE]; /* its start, with '?' for what is not printable */
         int64_t lease;

@@ -111,25 +111,6 @@ def test_a_value_above_the_default_limit_is_reported():
             assert result.returncode == OK and (b"limits.request_bytes_max" in result.stderr) == reported
 
 
-def test_an_import_with_auth_and_without_passwords_prints_the_remedy():
-    def warns(name, enabled):
-        file, _ = save(c)
-        pages = file.read_bytes()[:-32]
-        assert b"authEnabled\0" in pages
-        file.write_bytes(sealed(pages.replace(b"authEnabled\0", b"authEnabled" + bytes([enabled]))))
-        result = synod("snapshot", "restore", file, "--data-dir", f"{c.dir}/{name}")
-        assert result.returncode == OK, result
-        return b"before you set any password" in result.stderr and b"synod auth disable" in result.stderr
-
-    with Cluster(nodes=1) as c:
-        c.start()
-        assert synod("user", "add", "root", "--no-password", "--endpoints", c[1].endpoint).returncode == OK
-        assert not warns("off", enabled=False)
-        assert warns("on", enabled=True)
-        assert synod("user", "add", "ada", "--endpoints", c[1].endpoint, stdin="secret\n").returncode == OK
-        assert not warns("salted", enabled=True)
-
-
 def test_a_damaged_file_gets_one_line_and_leaves_nothing():
     with Cluster(nodes=1) as c:
         c.start()

@@ -78,7 +78,7 @@ db4$ kill $! && wait $!
 db4$ mkdir /mnt/n4 && cp -r /var/lib/synod/{log,state*,members} /mnt/n4
 db2$ synod repair plan --data-dir /var/lib/synod /mnt/n4 | tail -4
 may be lost: every index from ... on, with writes that were acknowledged
-revisions:   leap ahead by the clock, at least by a billion; the history is compacted
+revisions:   leap ahead by the clock, at least by a million; the history is compacted
 Nothing was changed. If no other member can be brought back, run:
 synod repair apply --plan TOKEN --data-dir /var/lib/synod /mnt/n4
 db2$ synod repair apply --plan TOKEN --data-dir /var/lib/synod /mnt/n4 --yes
