@@ -88,6 +88,8 @@
     X(PAXOS_SLOW_FORWARDS, "paxos_slow_forwards", MARK_PAXOS)                                      \
     /* A short phase counts as slow, because the node is far from a quorum. */                     \
     X(PAXOS_FAR_PHASE, "paxos_far_phase", MARK_PAXOS)                                              \
+    /* A node stops forwarding, because its proxy has missed a heartbeat. */                       \
+    X(PAXOS_PROXY_SILENT, "paxos_proxy_silent", MARK_PAXOS)                                        \
     X(PAXOS_READ_SAW_UNCHOSEN, "paxos_read_saw_unchosen", MARK_PAXOS)                              \
     /* a life began with accepted slots that are not known to be chosen */                         \
     X(PAXOS_ACCEPTED_RECOVERED, "paxos_accepted_recovered", MARK_PAXOS)                            \
@@ -111,6 +113,8 @@
     X(MULTIPAXOS_READ_FORWARDED, "multipaxos_read_forwarded", MARK_MULTIPAXOS)                     \
     /* Leaders. A member with more working links gets the lead */                                  \
     X(HUB_TRANSFER, "hub_transfer", MARK_LEADERS)                                                  \
+    /* An election no longer waits for a disk that was slow, and has been idle since. */           \
+    X(ELECTION_DISK_IDLE, "election_disk_idle", MARK_LEADERS)                                      \
     /* Configurations. Entries above the stop-sign are void (C1) */                                \
     X(BORDER_CUT, "border_cut", MARK_ANY)                                                          \
     /* the first leader leads without an election; or it has restarted, and must not (C4) */       \

@@ -82,12 +82,29 @@ bool engine_stands_aside(const struct engine *e)
            (e->self_rank < 0 || e->options.members.count > 1);
 }
 
+static uint64_t if_notable(const struct engine *e, uint64_t lag_us)
+{
+    return lag_us > u64_min(e->options.disk_stuck_us / NOTABLE_PARTS, NOTABLE_US) ? lag_us : 0;
+}
+
 /* One long write does not make a slow disk: it may have hung, and be well again. */
+static uint64_t past_lag(const struct engine *e)
+{
+    return if_notable(e, u64_min(e->out->took_us[0], e->out->took_us[1]));
+}
+
+/* Only a write shows that a disk has recovered, and a cluster without a leader writes nothing. So a
+ * disk that has been idle for a while does not count as slow. */
+static bool is_idle(const struct engine *e)
+{
+    const struct output *o = e->out;
+    const bool writing = list_first(&o->outstanding) != NULL || o->write != NULL || o->hard_due;
+    return !writing && e->now_us - o->stored_us >= e->options.disk_stuck_us;
+}
+
 uint64_t engine_write_lag(const struct engine *e)
 {
-    const uint64_t *took_us = e->out->took_us;
-    uint64_t lag_us = u64_max(write_age(e), u64_min(took_us[0], took_us[1]));
-    return lag_us > u64_min(e->options.disk_stuck_us / NOTABLE_PARTS, NOTABLE_US) ? lag_us : 0;
+    return is_idle(e) ? 0 : u64_max(if_notable(e, write_age(e)), past_lag(e));
 }
 
 bool engine_awaits_disks(const struct engine *e, uint64_t since_us)
@@ -104,5 +121,8 @@ bool engine_awaits_disks(const struct engine *e, uint64_t since_us)
 
 bool engine_awaits_election(const struct engine *e)
 {
+    if (e->electing && is_idle(e) && past_lag(e) != 0) {
+        engine_mark(e, MARK_ELECTION_DISK_IDLE);
+    }
     return e->electing && engine_awaits_disks(e, e->out->hard_since_us);
 }

@@ -171,6 +171,50 @@ static bool can_go_on_calmly(const struct swarm *w, uint64_t more_us)
            s->options[OPTION_DISK_SIZE] == 0 && s->loss_permyriad <= CALM_LOSS_PERMYRIAD_MAX;
 }
 
+/* Ends the faults and prolongs the run. Returns when the added time begins. */
+static uint64_t go_on_calmly(struct swarm *w, uint64_t more_us)
+{
+    const uint64_t begin_us = w->s->length_us;
+    w->s->length_us += more_us;
+    swarm_add(w, (struct scenario_step) {.at_us = begin_us, .kind = STEP_HEAL});
+    swarm_add(w, (struct scenario_step) {.at_us = begin_us,
+                                         .kind = STEP_RESTART,
+                                         .a = SCENARIO_NODE_ALL});
+    return begin_us;
+}
+
+/* After the other faults, all disks become slow. The leader then crashes, and the first candidate
+ * loses power before it can win. Times count in slow writes. */
+void swarm_slow_election(struct swarm *w)
+{
+    enum { PERCENT = 70, SLOW_AT = 4, CRASH_AT = 8, SLOW_FOR = 7, END_AT = 16 };
+    const struct scenario *s = w->s;
+    swarm_domain(w, DOMAIN_SLOW_ELECTION);
+    const uint64_t stuck_us = s->options[OPTION_DISK_STUCK];
+    const uint64_t write_us = swarm_draw(w, stuck_us, 2 * stuck_us);
+    if (!swarm_chance(w, PERCENT) || s->nodes < 3 || s->mode != SCENARIO_SAFETY ||
+        swarm_is_calm(w) || !can_go_on_calmly(w, END_AT * write_us)) {
+        return;
+    }
+    const uint64_t begin_us = go_on_calmly(w, END_AT * write_us);
+    swarm_add(w, (struct scenario_step) {.at_us = begin_us + SLOW_AT * write_us,
+                                         .for_us = SLOW_FOR * write_us,
+                                         .kind = STEP_DISK_DELAY,
+                                         .a = SCENARIO_NODE_ALL,
+                                         .amount = (int64_t) write_us});
+    struct scenario_step step = {.at_us = begin_us + CRASH_AT * write_us,
+                                 .for_us = w->election_us,
+                                 .kind = STEP_CRASH,
+                                 .a = SCENARIO_NODE_LEADER};
+    swarm_add(w, step);
+    step.kind = STEP_POWER_LOSS;
+    step.a = SCENARIO_NODE_IT;
+    step.for_us = 4 * write_us;
+    step.when.kind = WHEN_ELECTION;
+    step.when.after_us = swarm_draw(w, write_us / 2, 3 * write_us / 2);
+    swarm_add(w, step);
+}
+
 /* After the other faults, a node gets the highest priority and freezes as the leader. It then leads
  * until its failure is forgiven, and freezes again. Times count in the patiences of priority.h. */
 void swarm_long_lead(struct swarm *w)
@@ -184,11 +228,7 @@ void swarm_long_lead(struct swarm *w)
         swarm_is_calm(w) || !can_go_on_calmly(w, END_AT * patience_us)) {
         return;
     }
-    const uint64_t begin_us = s->length_us;
-    s->length_us += END_AT * patience_us;
-    swarm_add(w, (struct scenario_step) {.at_us = begin_us, .kind = STEP_HEAL});
-    swarm_add(w, (struct scenario_step) {
-                     .at_us = begin_us, .kind = STEP_RESTART, .a = SCENARIO_NODE_ALL});
+    const uint64_t begin_us = go_on_calmly(w, END_AT * patience_us);
     swarm_add(w, (struct scenario_step) {.at_us = begin_us + PREFER_AT * patience_us,
                                          .kind = STEP_PRIORITIZE,
                                          .a = node,

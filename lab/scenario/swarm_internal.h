@@ -51,6 +51,7 @@ enum swarm_domain {
     DOMAIN_PREFERRED,
     DOMAIN_STOPS,
     DOMAIN_LONG_LEAD,
+    DOMAIN_SLOW_ELECTION,
 };
 
 struct swarm {
@@ -125,6 +126,8 @@ void swarm_space(struct swarm *w);
 void swarm_stops(struct swarm *w);
 /* Sometimes hides files from running nodes. It may prolong the run, so it follows all faults. */
 void swarm_files(struct swarm *w);
+/* Sometimes prolongs the run by an election that fails on slow disks. Comes after the files. */
+void swarm_slow_election(struct swarm *w);
 /* Sometimes prolongs the run by a long lead of a node that has failed. Comes after the files. */
 void swarm_long_lead(struct swarm *w);
 /* What stays broken outside of the core: the last steps. */

@@ -23,6 +23,7 @@ static void start(struct pace_cost of_peer)
     list_init(&out.outstanding);
     e.options.members = (struct membership) {3, {1, 2, 3}};
     e.options.election_us = ELECTION_US;
+    e.options.heartbeat_us = BEAT_US;
     e.options.quorum_connected = true;
     pace = (struct pace) {0};
     peer = (struct basic_heartbeat) {.report.seen = UINT64_MAX,
@@ -69,6 +70,19 @@ static uint32_t proxy_after_both_phases(struct pace_cost cost)
         pace_accepted(&pace, &e, cost);
     }
     return pace.proxy;
+}
+
+TEST(test_pace_node_leaves_a_proxy_that_has_missed_a_heartbeat)
+{
+    start(FAST);
+    assert_int_equal(proxy_after(SLOW), 2);
+    e.now_us += BEAT_US - 1;
+    pace_heartbeat(&pace, &e, NONE, true, &(struct basic_heartbeat) {0});
+    assert_int_equal(pace.proxy, 2);
+    e.now_us += BEAT_US + flow_timeout_us(&e.flows[1]);
+    assert_true(e.now_us - e.heard_us[1] < ELECTION_US);
+    pace_heartbeat(&pace, &e, NONE, true, &(struct basic_heartbeat) {0});
+    assert_int_equal(pace.proxy, 0);
 }
 
 TEST(test_pace_slow_node_forwards_for_doubling_pauses)
