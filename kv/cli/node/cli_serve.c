@@ -211,6 +211,9 @@ const struct cli_command cli_serve = {
         "After 'etcdctl member add', TOKEN is the peer address of a member. The same command\n"
         "restarts it, and so does --data-dir alone (with --tls-dir, if it had that). Without\n"
         "--config, all settings have their defaults.\n\n"
+        "Beyond loopback, a node needs client certificates, or TLS and users, unless you set\n"
+        "SYNOD_ALLOW_OPEN=1. Without --config and --data-dir, it serves only your own account\n"
+        "and root, unless you set that variable or turn on users.\n\n"
         "--check reads FILE, queries the running nodes, and reports differences and risky\n"
         "settings. It exits with 1 if it finds a problem, with 5 if no node can use FILE, and\n"
         "otherwise with 0.\n",
