@@ -18,10 +18,10 @@
 #include "proto/rpc.pb-c.h"
 
 #define LIMIT_DEFAULT 20
-#define LINES_MAX 10 /* A revision with more changes gets one line. */
 
 enum {
     LIMIT_MAX = 1000000,
+    LINES_MAX = 10,    /* A revision with more changes gets one line. */
     GROWTH = 16,       /* from one window to the next */
     SURPLUS_MAX = 500, /* A window with more revisions than this beyond the limit is halved. */
     FLUSH_BYTES = 64 * 1024,
@@ -309,9 +309,8 @@ const struct cli_command cli_history = {
     .summary = "list the past changes of a key, with their revisions",
     .description =
         "Prints the revision, the key and the start of the new value. The newest change is last.\n"
-        "A revision that changed more than " HELP_NUMBER(
-            LINES_MAX) " of the keys gets one line.\n"
-                       "-w json has every change in full. 'synod undo REVISION' takes a revision back.\n",
+        "A revision with many changes gets one line, but -w json has every change in full.\n"
+        "'synod undo REVISION' takes a revision back.\n",
     .examples = "  synod history app/color\n"
                 "  synod history --prefix app/ --limit 100\n",
     CLI_FLAGS(flags),
