@@ -35,8 +35,8 @@ static bool is_only_voter(struct logstore *log, const struct logstore_recovery *
         stop_sign_configuration(&r->signs[r->signs_count - 1], &now);
     }
     configuration_voters(&now, &voters);
-    return voters.count == 1 && voters.ids[0] == (r->welcome.id != 0 ? r->welcome.id
-                                                                     : logstore_identity(log)->node);
+    const uint32_t id = r->welcome.id != 0 ? r->welcome.id : logstore_identity(log)->node;
+    return voters.count == 1 && voters.ids[0] == id;
 }
 
 /* Returns why the state beside this recovered log may lack acknowledged writes, or NULL. */

@@ -570,4 +570,5 @@ def test_the_nightly_job_deletes_or_replaces_no_snapshot_of_today(tmp_path):
             c.put("k", "v")
     nightly, manual, other = sorted(tmp_path.iterdir())
     assert other.name == "9999-01-02.snap"
-    assert [json.loads(synod("snapshot", "status", file, "-w", "json").stdout)["keys"] for file in (nightly, manual)] == [0, 1]
+    for file, keys in (nightly, 0), (manual, 1):
+        assert json.loads(synod("snapshot", "status", file, "-w", "json").stdout)["keys"] == keys
