@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/text/text.h"
 #include "proto/pb.h"
 #include "proto/peer.pb-c.h"
 
@@ -372,6 +373,7 @@ int wire_hello_encode(const struct peer_hello *hello, struct buf *out)
     Synod__Peer__PeerHello pb = SYNOD__PEER__PEER_HELLO__INIT;
     pb.format = h.format;
     pb.format_max = h.format_max;
+    pb.protocol = h.protocol;
     pb.from = h.from;
     pb.to = h.to;
     pb.incarnation = h.incarnation;
@@ -478,6 +480,7 @@ int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *r
     struct peer_hello hello = {
         .format = (uint16_t) pb->format,
         .format_max = (uint16_t) u64_max(pb->format, pb->format_max),
+        .protocol = pb->protocol,
         .from = pb->from,
         .to = pb->to,
         .incarnation = pb->incarnation,
@@ -516,5 +519,15 @@ int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *r
         hello.limits[i] = pb->limits[i];
     }
     *ret_hello = hello;
+    return OK;
+}
+
+int wire_hello_check_release(const struct peer_hello *hello, struct buf *why)
+{
+    if (hello->format_max < PEER_FORMAT_MIN) {
+        return TEXT_FAIL(why, ERR_MISMATCH,
+                         "the node there runs a release before 1.2.0; upgrade all nodes to 1.9.0 "
+                         "first, or stop all nodes to upgrade them");
+    }
     return OK;
 }

@@ -57,7 +57,7 @@ enum claim_verdict {
 
 /* What a node demands of its clients, from least to most. Sent to peers: numbers never change. */
 enum client_security {
-    CLIENT_SECURITY_UNKNOWN = 0,
+    CLIENT_SECURITY_UNKNOWN = 0, /* A node that heals is a member already, and does not tell. */
     CLIENT_SECURITY_PLAIN = 1,
     CLIENT_SECURITY_TLS = 2,
     CLIENT_SECURITY_CERTIFICATES = 3,
@@ -77,10 +77,19 @@ enum peer_limit {
 
 enum { PEER_CHAIN_MAX = 4 + STOP_SIGN_SIZE_MAX };
 
+enum {
+    /* A release raises this number if its peers may come to rely on something new in it, so that a
+     * later release can refuse those that lack it. No release refuses by it yet. */
+    PEER_PROTOCOL = 1,
+    /* A peer's program must know this format, even if the cluster runs an older one. */
+    PEER_FORMAT_MIN = 5,
+};
+
 /* First message on every connection, both ways: what a node is now. */
 struct peer_hello {
     uint16_t format;     /* that its cluster runs, as far as it knows: it speaks no older one */
     uint16_t format_max; /* the newest that its program knows */
+    uint32_t protocol;   /* the PEER_PROTOCOL of its program */
     uint32_t from;       /* 0: it has no id, and only `claim` counts */
     uint32_t to;         /* whose address was dialled; 0: an answer */
     uint64_t incarnation;
@@ -150,5 +159,8 @@ MUST_USE int wire_hello_encode(const struct peer_hello *hello, struct buf *out);
  * limit).
  */
 MUST_USE int wire_hello_decode(struct bytes in, struct arena *arena, struct peer_hello *ret_hello);
+
+/* Errors: ERR_MISMATCH, with advice in `why`, if the sender's release is too old to be a peer. */
+MUST_USE int wire_hello_check_release(const struct peer_hello *hello, struct buf *why);
 
 #endif

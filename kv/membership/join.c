@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/version.h"
-
 /* The keys also sign stop-signs and TLS handshakes, and no text of those begins like this. */
 #define CLAIM_PREFIX "synod: this key takes my place"
 
@@ -28,8 +26,10 @@ static void text_copy(char to[MEMBER_TEXT_SIZE], const char *text)
 void join_hello(const struct applicant *a, struct peer_hello *ret_hello)
 {
     uint8_t room[CLAIM_SIZE];
-    *ret_hello = (struct peer_hello){.format = FORMAT_FIRST,
+    /* A member that is too old to be a peer refuses this format, and so spends no join token. */
+    *ret_hello = (struct peer_hello){.format = PEER_FORMAT_MIN,
                                      .format_max = a->format_max,
+                                     .protocol = PEER_PROTOCOL,
                                      .client_security = a->client_security,
                                      .claim = {.proof = a->proof}};
     if (!node_key_none(&a->proof)) {

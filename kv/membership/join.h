@@ -39,7 +39,7 @@ MUST_USE int join_hear(const struct applicant *a, const struct peer_hello *answe
                        struct welcome *ret_welcome);
 
 /* C14: whether a node that joins protects its client port at least as well as a member does. Both
- * are an enum client_security. If one of them does not tell, the answer is yes. */
+ * are an enum client_security. The answer is yes for a node that heals. */
 bool join_secure(uint8_t joiner, uint8_t member);
 
 /* For members: whether the claim's proof has signed this key. */

@@ -233,6 +233,9 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
     int err = c->result == ERR_AGAIN ? wire_hello_decode(g->body, &arena, &c->answer) : ERR_CLOSED;
     if (err == OK) {
+        err = wire_hello_check_release(&c->answer, why);
+    }
+    if (err == OK) {
         err =
             peer_check_certificate(&c->server->context, g->key, &c->answer, contact->address, why);
     }

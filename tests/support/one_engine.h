@@ -60,7 +60,9 @@ static inline void restart(void)
     begin();
 }
 
-/* The message with these fields. WITH adds entries: WITH({index, epoch, command(42)}). */
+/* The message with these fields. WITH adds entries: WITH({index, epoch, command(42)}).
+ * The other fields are 0, so a Paxos heartbeat is that of a peer without an accept queue, like the
+ * template, and an answer counts as late unless the test echoes the number of the request. */
 #define hear(node, name, ...)                                                                      \
     assert_ok(                                                                                     \
         test_engine_hear(&e, &(struct message){.from = (node), .type = MSG_##name, __VA_ARGS__}))

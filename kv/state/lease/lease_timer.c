@@ -11,7 +11,7 @@
  *
  * A sample ends with the id 0, which no lease has, and the time since the last outage or start. The
  * longest time wins here too: a node that was only cut off or restarted learns that the cluster had
- * no outage. Nodes of release 1.0.0 skip this entry as that of an unknown lease.
+ * no outage.
  *
  * A tick touches only a step's worth of timers, and leaves the rest for the next ticks. A timer
  * that waits for its start or for a correction is late, which is safe. An outage changes no timer:

@@ -145,7 +145,7 @@ TEST(test_border_pull_of_entries_that_a_snapshot_has_replaced_loads_nothing)
     start_member();
     e.load_us = 1000;
     assert_ok(install(AT(9, 0)));
-    hear(3, PULL, .pos.index = 1);
+    hear(3, PULL, .pos.index = 1, .ctx = 1, .reject = true, .hint.index = 100);
     assert_true(list_empty(&e.loads));
 }
 

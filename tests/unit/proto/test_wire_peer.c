@@ -684,6 +684,7 @@ TEST(test_wire_peer_damaged_bodies_are_survived)
 static const struct peer_hello HELLO = {
     .format = 4,
     .format_max = 5,
+    .protocol = 3,
     .from = 1,
     .to = NODE_ID_MAX,
     .incarnation = 9,
@@ -708,7 +709,7 @@ TEST(test_wire_hello_comes_back)
         "52 02 61 62  5a 04 01 ff ff 03"
         "62 51 09 07 00 00 00 00 00 00 00  10 01  1a 02 01 02  22 40"
         "aa00000000000000000000000000000000000000000000000000000000000000"
-        "bbcc000000000000000000000000000000000000000000000000000000000000  f0 01 05",
+        "bbcc000000000000000000000000000000000000000000000000000000000000  e0 01 03  f0 01 05",
         &f->in);
     assert_int_equal(f->out.size, want.size);
     assert_memory_equal(f->out.data, want.data, want.size);
@@ -717,6 +718,7 @@ TEST(test_wire_hello_comes_back)
     assert_int_equal(wire_hello_decode(in, &f->arena, &got), OK);
     assert_same(&got, &HELLO, format);
     assert_same(&got, &HELLO, format_max);
+    assert_same(&got, &HELLO, protocol);
     assert_same(&got, &HELLO, from);
     assert_same(&got, &HELLO, to);
     assert_same(&got, &HELLO, incarnation);
