@@ -77,8 +77,8 @@ static bool survey_node(struct survey *s, const char *name)
     return true;
 }
 
-/* `cluster up` keeps a node in DIR/NAME. `serve` keeps one in DIR or DIR/CLUSTER/NAME, which belongs
- * to another cluster than that of cluster.yaml, and counts only while that one is stopped. */
+/* `cluster up` keeps a node in DIR/NAME. `serve` keeps one in DIR or DIR/CLUSTER/NAME, which
+ * belongs to another cluster than that of cluster.yaml, and counts only if that one is down. */
 static void survey_directory(struct survey *s)
 {
     const char *names[FOLDERS_MAX];
@@ -141,13 +141,12 @@ static int refuse_directory(const struct resolver *r, const struct survey *s, st
                      "to name a server, give --endpoints, or set SYNOD_ENDPOINTS");
 }
 
-static int check_etcdctl(const struct resolver *r, const struct default_endpoint *found,
+static int check_etcdctl(struct arena *a, const char *list, const struct default_endpoint *found,
                          struct buf *error)
 {
-    const char *list = resolver_variable(r->variables, "ETCDCTL_ENDPOINTS");
-    bool agrees = list == NULL || local_nodes_among(r->arena, list, ENDPOINT_DEFAULT);
+    bool agrees = list == NULL || local_nodes_among(a, list, ENDPOINT_DEFAULT);
     for (uint32_t i = 0; i < found->count && !agrees; i++) {
-        agrees = local_nodes_among(r->arena, list, found->endpoints[i]);
+        agrees = local_nodes_among(a, list, found->endpoints[i]);
     }
     if (agrees) {
         return OK;
@@ -158,11 +157,11 @@ static int check_etcdctl(const struct resolver *r, const struct default_endpoint
                      "; give --endpoints, or set SYNOD_ENDPOINTS");
 }
 
-int default_endpoint_find(const struct resolver *r, struct default_endpoint *ret_found,
-                          struct buf *error)
+int default_endpoint_find(const struct resolver *r, struct default_variables variables,
+                          struct default_endpoint *ret_found, struct buf *error)
 {
     struct arena *a = r->arena;
-    const char *named = resolver_variable(r->variables, CLUSTER_DIR_VARIABLE);
+    const char *named = variables.cluster_dir;
     struct survey s = {.cluster = {.arena = a, .dir = named != NULL ? named : CLUSTER_DIR_DEFAULT}};
     struct default_endpoint found = {.endpoints = {ENDPOINT_DEFAULT}};
     /* The name localhost matches both itself and 127.0.0.1. */
@@ -183,7 +182,7 @@ int default_endpoint_find(const struct resolver *r, struct default_endpoint *ret
     if (found.count == 0) {
         return refuse_directory(r, &s, error);
     }
-    const int err = check_etcdctl(r, &found, error);
+    const int err = check_etcdctl(a, variables.etcdctl_endpoints, &found, error);
     if (err == OK) {
         *ret_found = found;
     }

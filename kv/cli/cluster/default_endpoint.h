@@ -10,6 +10,12 @@
 
 #include "kv/cli/cluster/resolver.h"
 
+/* These are the values of two variables, or NULL for one that is not set. */
+struct default_variables {
+    const char *cluster_dir;
+    const char *etcdctl_endpoints;
+};
+
 struct default_endpoint {
     const char *endpoints[CLIENT_ENDPOINTS_MAX];
     uint32_t count;
@@ -18,7 +24,7 @@ struct default_endpoint {
 
 /* Errors: ERR_INVALID, with a line, if that directory or $ETCDCTL_ENDPOINTS names another cluster.
  */
-MUST_USE int default_endpoint_find(const struct resolver *r, struct default_endpoint *ret_found,
-                                   struct buf *error);
+MUST_USE int default_endpoint_find(const struct resolver *r, struct default_variables variables,
+                                   struct default_endpoint *ret_found, struct buf *error);
 
 #endif

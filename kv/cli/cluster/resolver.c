@@ -190,11 +190,14 @@ int resolver_find(const struct resolver *r, const char *endpoints[CLIENT_ENDPOIN
     for (uint32_t i = 0; r->endpoints != NULL && i < *count; i++) {
         name = strpbrk(endpoints[i], ":/") == NULL ? endpoints[i] : name;
     }
+    const struct default_variables variables = {
+        .cluster_dir = resolver_variable(r->variables, CLUSTER_DIR_VARIABLE),
+        .etcdctl_endpoints = resolver_variable(r->variables, "ETCDCTL_ENDPOINTS")};
     struct default_endpoint found = {0};
     if (!r->offline && exported == NULL && (list == NULL || name != NULL) &&
         (resolver_check_variable(r->variables, "SYNOD_ENDPOINTS", error) != OK ||
          resolver_check_variable(r->variables, CLUSTER_DIR_VARIABLE, error) != OK ||
-         default_endpoint_find(r, &found, error) != OK)) {
+         default_endpoint_find(r, variables, &found, error) != OK)) {
         return ERR_INVALID;
     }
     if (name != NULL) {

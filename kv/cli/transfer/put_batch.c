@@ -229,8 +229,9 @@ static int fail(struct put_batch *b, const struct key_line *lines, size_t count,
 static void flush(struct put_batch *b)
 {
     static struct client_result (*const send[])(struct put_batch *, const struct key_line *,
-                                                size_t) = {
-        [PUT_TRIAL] = send_trial, [PUT_COMPARE] = send_reads, [PUT_WRITE] = send_lines};
+                                                size_t) = {[PUT_TRIAL] = send_trial,
+                                                           [PUT_COMPARE] = send_reads,
+                                                           [PUT_WRITE] = send_lines};
     size_t width = b->count;
     for (size_t at = 0; at < b->count && b->code == CLI_OK;) {
         width = u64_min(width, b->count - at);
