@@ -15,6 +15,7 @@
 #include "kv/why/why_certificates.h"
 #include "kv/why/why_far_leader.h"
 #include "kv/why/why_load.h"
+#include "kv/why/why_long_links.h"
 #include "kv/why/why_loopback.h"
 #include "proto/live.pb-c.h"
 #include "proto/pb.h"
@@ -28,7 +29,6 @@ enum {
     SECOND_US = 1000 * 1000,
     STARTING_US = 2 * SECOND_US, /* By default, peers try to reconnect at least once a second. */
     OLD_S = 12 * 3600,
-    ELECTION_ROUND_TRIPS = 2, /* one for the pre-vote, and one for the vote */
 };
 
 static size_t members_count(const Api__ConfigurationResponse *known)
@@ -675,24 +675,13 @@ static void explain_absent(struct inquiry *in, const Api__ConfigurationMember *m
 }
 
 /* What is wrong with the link to a member that the node hears. False: nothing is. */
-static bool explain_link(struct findings *list, const char *who, const struct why_view *view,
-                         const Api__ConfigurationMember *m)
+static bool explain_link(struct findings *list, const char *who, const Api__ConfigurationMember *m)
 {
-    const uint64_t election_us = view->known->election_us;
-    const bool too_long = election_us != 0 && m->round_trip_us > election_us / ELECTION_ROUND_TRIPS;
     if (m->saturated) {
         findings_add(list, FINDING_WARNING, who,
                      "the link to %s is saturated, or that node's disk cannot keep up; write "
                      "less, or give the link more bandwidth",
                      why_name(m, list->arena));
-    }
-    if (too_long) {
-        findings_add(list, FINDING_WARNING, who,
-                     "the timeouts are too short for the link to %s: a round trip takes %s, and "
-                     "an election needs two within timing.election_ms (%" PRIu64 " ms); raise "
-                     "that on all nodes, to ten round trips",
-                     why_name(m, list->arena), why_duration(m->round_trip_us, list->arena),
-                     election_us / 1000);
     }
     const bool misnamed = m->fallback_address[0] != '\0';
     if (misnamed) {
@@ -701,7 +690,7 @@ static bool explain_link(struct findings *list, const char *who, const struct wh
                      "the name in DNS",
                      m->peer, why_name(m, list->arena), m->fallback_address);
     }
-    return m->saturated || too_long || misnamed;
+    return m->saturated || misnamed;
 }
 
 static void explain_present(struct inquiry *in, const Api__ConfigurationMember *self,
@@ -730,7 +719,7 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
     for (size_t i = 0, told = 0; i < members_count(view->known) && told < BAD_LINKS_MAX; i++) {
         const Api__ConfigurationMember *m = view->known->members[i];
         if (why_in_touch(view, m)) {
-            told += explain_link(list, who, view, m);
+            told += explain_link(list, who, m);
             continue;
         }
         if (side_of(in, m->id) != side) {
@@ -823,6 +812,7 @@ Api__WhyResponse *why_explain(const struct why_views *given, struct arena *arena
     explain_quorum(&in);
     explain_sides(&in);
     why_far_leader(&in.list, views, &in.quorum);
+    why_long_links(&in.list, views, &in.quorum);
     for (size_t i = 0; i < members_count(known); i++) {
         const struct why_view *view = why_view_of(views, known->members[i]->id);
         if (view == NULL) {

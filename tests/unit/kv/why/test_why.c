@@ -371,6 +371,21 @@ static struct why_views views_at(const uint32_t places_ms[5])
     return views;
 }
 
+TEST(test_why_long_links_get_one_steady_warning)
+{
+    const struct why_views views = views_at((uint32_t[]) {0, 403, 1, 2, 3});
+    for (uint32_t i = 0; i < views.count; i++) {
+        KNOWN(views, i)->election_us = 300000;
+        KNOWN(views, i)->engine = PB_TEXT("paxos");
+    }
+    assert_string_equal(findings_of(&views),
+                        "n2: the timeouts are too short for its links: a round trip takes 400 ms, "
+                        "and a write needs two, which should fit into timing.election_ms (300 ms); "
+                        "raise that on all nodes, to ten round trips\n");
+    KNOWN(views, 3)->members[4]->round_trip_us = 200000;
+    assert_has(findings_of(&views), "cluster: the timeouts are too short for several links");
+}
+
 static const uint32_t far_leader[5] = {0, 1, 2, 2, 42};
 
 static void set_priority(const struct why_views *views, uint32_t id, uint32_t priority)
