@@ -262,6 +262,77 @@ def browse(page, c, lease):
     page.find("#rows pre", HOSTILE)
 
 
+def test_keys_have_one_visible_spelling_and_one_large_value_stops_nothing():
+    with LocalCluster(nodes=1) as c:
+        c.command("up", "--detach")
+        for key in "my key", " my key", "my key ", "my  key", r"C:\new\dir":
+            c.put(key, "a  b ")
+        c.put("large", "x" * 300_000)
+        with live(c, 1, DESK) as page:
+            page.find("#rows", "large")
+            rows = dict(page.js("return [...$('rows').children].map(li => li.cells.slice(0, 2).map(c => c.innerText));"))
+            spelled = ["my key", r"\x20my key", r"my key\x20", r"my\x20\x20key", r"C:\\new\\dir"]
+            assert rows == {"large": "x" * 120 + "…"} | dict.fromkeys(spelled, r"a\x20\x20b\x20")
+            page.find("#grid", r"C:\\new\\dir")
+            c.put("my key", "changed")
+            page.find("#rows", "changed")
+            for typed, shown in (r"C:\new", "dir"), (r"my\x20\x20", "key"), (r"C:\\new", "dir"):
+                page.js("document.querySelector('#search input').select();")
+                page.press(typed, Keys.ENTER)
+                page.find("#rows li:only-child", shown)
+
+
+def test_an_open_lease_follows_its_keys():
+    with LocalCluster(nodes=1) as c:
+        c.command("up", "--detach")
+        lease = done(synod("lease", "grant", 3600, "--endpoints", c[1].endpoint)).split()[1]
+        c.put("first", "1", flags=["--lease", lease])
+        with live(c, 1, DESK) as page:
+            click(page, "#leases")
+            click(page, "#rows summary", lease)
+            page.find("#rows pre", "first")
+            c.put("second", "2", flags=["--lease", lease])
+            done(c.cli("del", "first"))
+            page.wait("document.querySelector('#rows pre').textContent === 'second'")
+
+
+def test_the_page_says_that_it_is_stale_while_all_nodes_hang():
+    with LocalCluster(sections=STEADY) as c:
+        c.command("up", "--detach")
+        with live(c, 1, DESK) as page:
+            page.expected = DEAD_NODE
+            page.find("#findings", "nothing is wrong")
+            page.js("""window.verdicts = [];
+                new MutationObserver(() => verdicts.push($('verdict').textContent))
+                    .observe($('verdict'), {childList: true});""")
+            pids = [c.pid(node) for node in c.ids]
+            try:
+                for pid in pids:
+                    os.kill(pid, signal.SIGSTOP)
+                page.find("#verdict", "no node responds")
+            finally:
+                for pid in pids:
+                    os.kill(pid, signal.SIGCONT)
+            assert page.js("return verdicts.some(text => text.includes('this view is stale'));")
+            page.find("#findings", "nothing is wrong")
+
+
+def test_a_slow_node_gets_one_warning_and_a_needless_heal_none():
+    with LocalCluster(nodes=5, engine="paxos", sections={"timing": {"election_ms": 600}}) as c:
+        c.command("up", "--detach")
+        with live(c, 1, PHONE) as page:
+            page.find("#sideways", "n4, n5")
+            left = "return $('grid').rows[0].cells[0].getBoundingClientRect().left;"
+            before = page.js(left)
+            page.js("$('grid').parentElement.scrollLeft = 9999;")
+            page.find("#sideways", "n1, n2")
+            assert abs(page.js(left) - before) <= 3
+            assert page.js("return faults.press('HEAL', 'heal').then(() => faults.pending);") is None
+            c.command("slow", "n2", "200ms")
+            page.wait("/^warning: n2: the timeouts are too short for its links[^\\n]*$/.test($('findings').innerText)")
+            assert "an election" not in page.text("#findings")
+
+
 def test_long_revisions_are_shown_in_full():
     revision = 2**62 - 1001  # a JavaScript number would round it
     with LocalCluster(nodes=1) as c:
@@ -343,15 +414,50 @@ def test_the_grid_shows_promises_and_the_page_explains_a_high_ballot():
             page.find("#ballots", "A node that restarts skips")
 
 
+def start_with_users(c):
+    c.command("up", "--detach")
+    c.put("app/color", "blue")
+    c.put("secret", "42")
+    for words in (["user", "add", "root:s3cret"], ["user", "add", "ada:lovelace"], ["role", "add", "app"],
+                  ["role", "grant-permission", "app", "read", "app/", "--prefix"],
+                  ["user", "grant-role", "ada", "app"], ["auth", "enable"]):
+        done(synod(*words, "--endpoints", c[1].endpoint))
+
+
+def test_the_login_is_on_the_first_screen_and_keys_go_with_their_role():
+    with LocalCluster(nodes=1) as c:
+        start_with_users(c)
+        with live(c, 1, LAPTOP) as page:
+            page.expected = r"range - .* 403"
+            assert page.js("return arguments[0].getBoundingClientRect().bottom < innerHeight;", page.find("#login"))
+            login(page, "ada", "lovelace")
+            page.find("#rows", "blue")
+            done(synod("user", "revoke-role", "ada", "app", "--user", "root:s3cret", "--endpoints", c[1].endpoint))
+            page.find("#about", "Your roles do not let you")
+            assert "app/" not in page.text("#data")
+
+
+def test_the_page_of_a_node_that_is_cut_off_links_to_another():
+    with LocalCluster() as c:
+        start_with_users(c)
+        with live(c, 1, DESK) as page:
+            page.expected = DEAD_NODE
+            login(page, "root", "s3cret")
+            page.find("#rows", "secret")
+            c.command("isolate", "n1")
+            page.find("#grid th", "n1 cut off")
+            click(page, "#leases")
+            page.find("#about", "n1 is cut off")
+            assert page.find("#about a").get_attribute("href") in [f"http://{c[node].endpoint}/" for node in (2, 3)]
+            click(page, "#logout")
+            login(page, "root", "s3cret")
+            page.find("#refusal", "n1 is cut off")
+            page.find("#refusal a")
+
+
 def test_a_user_sees_its_keys_and_only_root_has_buttons():
     with LocalCluster() as c:
-        c.command("up", "--detach")
-        c.put("app/color", "blue")
-        c.put("secret", "42")
-        for words in (["user", "add", "root:s3cret"], ["user", "add", "ada:lovelace"], ["role", "add", "app"],
-                      ["role", "grant-permission", "app", "read", "app/", "--prefix"],
-                      ["user", "grant-role", "ada", "app"], ["auth", "enable"]):
-            done(synod(*words, "--endpoints", c[1].endpoint))
+        start_with_users(c)
 
         def buttons(page):
             return [b for b in page.all("#nodes button") if b.is_displayed()]

@@ -201,6 +201,20 @@ class Session {
         return this.nodes.find(e => e === this.cluster.witness) ?? this.nodes[0];
     }
 
+    /* If the only nodes that may get the login are cut off, this is a page that can do better. */
+    get elsewhere() {
+        const {cluster, node} = this;
+        if (!node || !cluster.why.serves) return undefined;
+        return remarkOf(cluster, node.id) === 'cut off' && node !== cluster.witness
+            ? cluster.witness.origin : undefined;
+    }
+
+    /* Throws a failure if that is so, before a call waits in vain for a quorum. */
+    refuseIfCutOff() {
+        if (!this.elsewhere) return;
+        throw failure(0, `${this.cluster.nameOf(this.node.id)} is cut off from the other members`);
+    }
+
     /* A call as this user. */
     async call(path, request, {at = this.node, ...options} = {}) {
         const user = this.auth ? this.user : null;
@@ -221,18 +235,45 @@ class Session {
         if (!this.node || !this.trusts(this.node)) {
             throw failure(0, `${location.host} does not respond`);
         }
+        this.refuseIfCutOff();
         const {origin} = this.node;
-        const {token} = await call(origin, 'auth/authenticate', {name, password});
-        const {roles = []} = await call(origin, 'auth/user/get', {name}, {token});
+        const {token} = await call(origin, 'auth/authenticate', {name, password})
+            .catch(error => this.refuseIfCutOff() ?? Promise.reject(error));
+        this.set(await this.loadUser(name, token, (path, request) =>
+            call(origin, path, request, {token})));
+    }
+
+    /**
+     * Returns the user, with what its roles let it read.
+     * @param {string} name
+     * @param {string} token
+     * @param {(path: string, request: object) => Promise<any>} ask
+     */
+    async loadUser(name, token, ask) {
+        const {roles = []} = await ask('auth/user/get', {name});
         const root = roles.includes('root'), ranges = [];
         for (const role of root ? [] : roles) {
-            const {perm = []} = await call(origin, 'auth/role/get', {role}, {token});
+            const {perm = []} = await ask('auth/role/get', {role});
             for (const p of perm.filter(p => p.permType !== 'WRITE')) {
                 const begin = bytesOf(p.key), end = bytesOf(p.range_end) || `${begin}\0`;
                 ranges.push({begin, end: end === '\0' ? '' : end});
             }
         }
-        this.set({name, token, root, ranges: ranges.slice(0, 20)});
+        return {name, token, root, ranges};
+    }
+
+    /* Roles change without a new revision. A changed user makes the page drop what it has shown. */
+    async followRoles() {
+        const {user, cluster} = this, applied = this.node?.view.status.raftAppliedIndex;
+        if (!this.auth || !user || !cluster.why?.serves || this.elsewhere) return;
+        if (this.asksRoles || applied === this.rolesApplied) return;
+        this.asksRoles = true;
+        const now = await this.loadUser(user.name, user.token, this.call.bind(this))
+            .catch(() => null);
+        this.asksRoles = false;
+        if (!now || user !== this.user) return;
+        this.rolesApplied = applied;
+        if (JSON.stringify(now) !== JSON.stringify(user)) this.set(now);
     }
 
     /* A node forgets a token after five minutes without it, and any may be the last one left. */

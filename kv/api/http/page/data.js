@@ -7,15 +7,45 @@
 const PAGE = 20, FOLLOW_MS = 2000;
 const FOLLOW_KEYS_MAX = 10000, FOLLOW_LEASES_MAX = 1000;
 const PAGE_BYTES_MAX = 256 * 1024, ANSWER_BYTES_MAX = 8 * 1024 * 1024;
+const VALUES_BYTES_MAX = 4 * 1024 * 1024; /* one load fetches this much of single values */
+const RANGES_SHOWN = 20;
 
 /*
  * A loader gives {rows, about, next, follows}: `next` is where the next page starts, if there is
  * one. A row is {id, cells, version, open}; open(div) fills in what is below it, once a version.
  */
 
-/* The node cannot cut values, so a page of large ones comes without them, and one of huge keys
- * with fewer. Reads are serializable: they need no quorum. */
-async function loadKeys(session, {range, start}) {
+/**
+ * Returns the listed keys with their values, or undefined for those that there was no room for.
+ * A value is fetched only if it is not among the `known` ones.
+ * @typedef {{key: string, mod_revision: string, value?: string}} KeyValue
+ * @param {Session} session
+ * @param {KeyValue[]} listed
+ * @param {KeyValue[]} known
+ */
+async function loadValues(session, listed, known) {
+    const kvs = [];
+    let bytesMax = VALUES_BYTES_MAX;
+    for (const {key, mod_revision} of listed) {
+        let kv = known.find(old => old?.key === key && old.mod_revision === mod_revision);
+        if (!kv && bytesMax > 0) {
+            const answer = await session.call('kv/range', {key, serializable: true}, {bytesMax})
+                .catch(error => isTooLarge(error) ? null : Promise.reject(error));
+            kv = answer?.kvs?.[0];
+            bytesMax = answer ? bytesMax - (kv?.value?.length ?? 0) : 0;
+        }
+        kvs.push(kv);
+    }
+    return kvs;
+}
+
+/** @param {{code: number}} error */
+const isTooLarge = error => [TOO_LARGE, EXHAUSTED].includes(error.code);
+
+/* The node cannot cut values, so a page with large ones comes without any, and one of huge keys
+ * with fewer. Its values then come one by one, and `before` spares those that have not changed.
+ * Reads are serializable: they need no quorum. */
+async function loadKeys(session, {range, start}, before) {
     const {witness, why} = session.cluster, at = session.node;
     const request = {key: btoa(start ?? (range.begin || '\0')), range_end: btoa(range.end || '\0'),
                      serializable: true};
@@ -23,22 +53,23 @@ async function loadKeys(session, {range, start}) {
         at && at !== witness && !hears(session.cluster, at.id, witness.id)
             ? ' That node is cut off, so they may be out of date.' : '';
     const tries = [[PAGE, false, PAGE_BYTES_MAX], [PAGE, true, PAGE_BYTES_MAX], [1, true]];
-    for (const [limit, keys_only, bytesMax] of tries) {
+    for (const [limit, keys_only, bytesMax] of tries.slice(before.values ? 1 : 0)) {
         const answer = await session
             .call('kv/range', {...request, limit, keys_only}, {at, bytesMax})
-            .catch(error => [TOO_LARGE, EXHAUSTED].includes(error.code) && limit > 1 ? null
-                : Promise.reject(error));
+            .catch(error => isTooLarge(error) && limit > 1 ? null : Promise.reject(error));
         if (!answer) continue;
         const kvs = answer.kvs ?? [], revision = answer.header.revision;
+        const values = keys_only ? await loadValues(session, kvs, before.values ?? []) : kvs;
         const count = kvs.length === 0 ? 'No keys' : answer.more
             ? `${kvs.length} keys, and ${whole(num(answer.count) - kvs.length)} more`
             : several(kvs.length, 'key');
         return {
-            rows: kvs.map(kv => keyRow(session, kv, keys_only)),
+            rows: kvs.map((kv, i) => keyRow(session, values[i] ?? kv, !values[i])),
             about: `${count}, read from ${session.cluster.nameOf(at.id)} at revision ` +
                 `${revision}.${doubt}`,
             next: answer.more ? `${bytesOf(kvs[kvs.length - 1].key)}\0` : undefined,
-            follows: !keys_only && num(answer.count) <= FOLLOW_KEYS_MAX,
+            follows: values.every(Boolean) && num(answer.count) <= FOLLOW_KEYS_MAX,
+            values: keys_only ? values : undefined,
             revision,
         };
     }
@@ -100,14 +131,16 @@ async function loadWatches(session, {start = 0}) {
 
 async function loadLeases(session, {text, start = 0}) {
     if (!session.cluster.why.serves) throw failure(0, 'leases can be read only with a quorum');
+    session.refuseIfCutOff();
     if (!/^[0-9a-f]{0,16}$/i.test(text)) throw failure(INVALID, 'an id has up to 16 hex digits');
     const ids = text ? [BigInt.asIntN(64, BigInt(`0x${text}`)).toString()] :
         ((await session.call('lease/leases', {}, {bytesMax: ANSWER_BYTES_MAX})).leases ?? [])
             .map(lease => lease.ID).sort();
     const leases = await Promise.all(ids.slice(start, start + PAGE)
         .map(ID => session.call('lease/timetolive', {ID}).then(lease => ({...lease, ID}))));
-    const rows = leases.filter(lease => num(lease.TTL) >= 0).map(({ID, TTL, grantedTTL}) => ({
+    const rows = leases.filter(lease => num(lease.TTL) >= 0).map(({ID, TTL, grantedTTL, header}) => ({
         id: ID,
+        version: header.revision, /* any write may attach or remove a key */
         cells: [leaseText(ID), `granted for ${whole(grantedTTL)} s`, `${whole(TTL)} s left`],
         async open(div) {
             const {keys = []} = await session.call('lease/timetolive', {ID, keys: true},
@@ -136,12 +169,29 @@ class Browser {
         Object.assign(this, {session, kept, cluster: session.cluster, loads: 0, user: undefined});
         for (const tab in TABS) onPress($(tab), () => this.choose({tab}));
         $('search').onsubmit = event => {
-            const text = $('search').elements.text.value, begin = typedBytes(text);
             event.preventDefault();
-            this.show({text: text.trim(), range: {begin, end: prefixEnd(begin)}});
+            this.search($('search').elements.text.value);
         };
         onPress($('next'), () => this.turn([...this.starts, this.page.next]));
         onPress($('back'), () => this.turn(this.starts.slice(0, -1)));
+    }
+
+    /**
+     * A text such as C:\new can be read with or without escapes. Keys that begin with the very
+     * characters decide that.
+     * @param {string} text
+     */
+    async search(text) {
+        const literal = utf8(text);
+        let begin = typedBytes(text);
+        if (this.tab === 'keys' && begin !== literal) {
+            const request = {key: btoa(literal), range_end: btoa(prefixEnd(literal)), limit: 1,
+                             keys_only: true, serializable: true};
+            const found = await this.session.call('kv/range', request).catch(() => ({}));
+            if (this.tab !== 'keys' || !this.user) return;
+            begin = found.kvs ? literal : begin;
+        }
+        this.show({text: text.trim(), range: {begin, end: prefixEnd(begin)}});
     }
 
     /* Where the reader is; `choose` takes it. */
@@ -161,7 +211,7 @@ class Browser {
         Object.assign(search.elements.text, {value: typed, placeholder: hint ?? ''});
         $('rows').replaceChildren();
         $('ranges').replaceChildren(...ranges.length > 0 ? ['You may read'] : []);
-        for (const range of ranges) {
+        for (const range of ranges.slice(0, RANGES_SHOWN)) {
             const button = el($('ranges'), 'button', rangeText(range));
             onPress(button, () => this.show({text: '', range}));
         }
@@ -187,9 +237,11 @@ class Browser {
         this.loadedAt = Infinity;
         try {
             if (!cluster.why) throw failure(0, 'no node responds');
-            page = await tab.load(this.session, {...this.query, start: starts[starts.length - 1]});
+            page = await tab.load(this.session, {...this.query, start: starts[starts.length - 1]},
+                                  this.page);
         } catch (error) {
             page = {rows: [], follows: ![DENIED, INVALID, TOO_LARGE].includes(error.code),
+                    elsewhere: this.session.elsewhere,
                     about: error.code === DENIED && tab.denied ||
                         `Unavailable: ${error.message}.`};
         }
@@ -202,7 +254,8 @@ class Browser {
             if (changed) li.firstChild.ontoggle?.();
         });
         const frozen = page.rows.length > 0 && !page.follows;
-        say($('about'), page.about + (frozen ? ' Press Show to refresh this large list.' : ''));
+        const advice = frozen ? ' Press Show to refresh this large list.' : '';
+        sayWithLink($('about'), page.about + advice, page.elsewhere);
         enable($('back'), starts.length > 1);
         enable($('next'), page.next !== undefined);
         $('back').hidden = $('next').hidden = starts.length === 1 && page.next === undefined;
@@ -220,7 +273,9 @@ class Browser {
                     await li.row.open(div)
                         .catch(e => el(div, 'p.note', `Unavailable: ${e.message}.`));
                 }
-                details.lastChild.replaceWith(div);
+                if (div.textContent !== details.lastChild.textContent) {
+                    details.lastChild.replaceWith(div);
+                }
             };
         }
         return li;

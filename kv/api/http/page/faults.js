@@ -57,7 +57,8 @@ class Faults {
         }
         const names = members.map(id => this.cluster.nameOf(id)).join();
         const command = `'synod cluster ${words.replace('NODES', () => names)}'`;
-        this.pending = {command, before: this.active, until: Date.now() + PRESS_MS};
+        const changes = action !== 'HEAL' || this.active !== '';
+        this.pending = changes ? {command, before: this.active, until: Date.now() + PRESS_MS} : null;
         say($('broke'), `That button runs ${command}.`);
         try {
             await this.nodeList.session.call('live/process', {members, action}, {at: this.agent});

@@ -3,6 +3,7 @@
  */
 
 const ROUND_MS = 1000;
+const STALE_MS = 1500; /* a round that takes longer makes the view stale */
 
 /* What the page had before it loaded itself again. */
 const kept = JSON.parse(sessionStorage.getItem('kept')) ?? {};
@@ -14,7 +15,7 @@ const browser = new Browser(session, kept.place), faults = new Faults(nodeList);
 const logGrid = new LogGrid(session);
 let renewing = false;
 
-/* The only words that are the page's own: no node is there to give any. */
+/* These words are the page's own, because no node is there to give any. */
 function silence() {
     const {heardAt, refuser, home: {error}} = cluster;
     const since = heardAt ? ` since ${heardAt.toTimeString().slice(0, 5)}` : '';
@@ -25,8 +26,16 @@ function silence() {
             findings: [{problem: true, who: 'this page', text}]};
 }
 
-function drawWords() {
-    const {verdict, serves, findings = []} = cluster.why ?? silence();
+/* A node that hangs refuses no call, so a round waits for all its timeouts before it can draw. */
+function drawStale() {
+    if (!cluster.why) return;
+    const since = cluster.heardAt.toTimeString().slice(0, 8);
+    drawWords({verdict: `this view is stale: it shows the cluster at ${since}`,
+               findings: [{who: 'this page', text: 'still waiting for the nodes to respond'}]});
+    document.body.className = 'stale';
+}
+
+function drawWords({verdict, serves, findings = []}) {
     const lines = findings.map(f => [f.problem ? 'problem' : 'warning', `${f.who}: ${f.text}`]);
     $('words').className = !serves ? 'bad' : lines.length > 0 ? 'warn' : 'good';
     say($('verdict'), verdict);
@@ -41,12 +50,12 @@ function drawWords() {
 
 function draw() {
     const view = cluster.view;
-    drawWords();
+    drawWords(cluster.why ?? silence());
     document.body.className = cluster.why ? '' : 'stale';
     $('cluster').hidden = !view;
     $('session').hidden = !session.auth || !session.user;
     say($('user'), session.user?.name ?? '');
-    say($('refusal'), session.notice);
+    sayWithLink($('refusal'), session.notice, session.notice && session.elsewhere);
     browser.update();
     if (!view) return;
     say($('name'), view.cluster);
@@ -84,15 +93,17 @@ function renew() {
 }
 
 async function round() {
-    const began = performance.now();
+    const began = performance.now(), overdue = setTimeout(drawStale, STALE_MS);
     try {
         if (document.hidden) return;
         await cluster.round();
         session.touch();
+        session.followRoles();
         draw();
         charts.add(cluster);
         if (cluster.outdatedBy(cluster.home.view)) renew();
     } finally {
+        clearTimeout(overdue);
         setTimeout(round, Math.max(100, began + ROUND_MS - performance.now()));
     }
 }

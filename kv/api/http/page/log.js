@@ -89,6 +89,7 @@ class LogGrid {
         this.loading = false;
         /* `end` is the last slot of any log. Unlike a node's status, it counts promises. */
         this.end = 0;
+        this.table.parentElement.onscroll = () => this.nameHiddenColumns();
     }
 
     /* After each round, and after a login or its end. Nothing stays for the next user. */
@@ -113,6 +114,18 @@ class LogGrid {
         this.table.tHead.rows[0].replaceChildren();
         this.table.tBodies[0].replaceChildren();
         say($('notation'), note);
+        this.nameHiddenColumns();
+    }
+
+    /* On a narrow screen, the members that agree may hide those that do not. */
+    nameHiddenColumns() {
+        const [slot, ...heads] = this.table.tHead.rows[0].cells;
+        const {right} = this.table.parentElement.getBoundingClientRect();
+        const hidden = heads.filter(head => {
+            const box = head.getBoundingClientRect(), middle = box.left + box.width / 2;
+            return middle > right || middle < slot.getBoundingClientRect().right;
+        }).map(head => head.firstChild.textContent);
+        say($('sideways'), hidden.length > 0 ? `Scroll sideways for ${hidden.join(', ')}.` : '');
     }
 
     /**
@@ -143,6 +156,7 @@ class LogGrid {
         say($('notation'), rows.length === 0 ? 'No slots to show.' :
             'A cell spans the members that agree. If it is filled, they know that it is ' +
             `committed. ${epochs}, and +4 counts further commands.${placeholder}`);
+        this.nameHiddenColumns();
     }
 
     /** @param {Row} row */

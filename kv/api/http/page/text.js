@@ -26,6 +26,18 @@ function say(e, text) {
     if (e.textContent !== text) e.textContent = text;
 }
 
+/**
+ * Says the text, and after it links to the page at `origin`, if there is one.
+ * @param {HTMLElement} e
+ * @param {string} text
+ * @param {string} [origin]
+ */
+function sayWithLink(e, text, origin) {
+    if (!origin) return say(e, text);
+    if (e.textContent === `${text} Open ${origin}/`) return;
+    e.replaceChildren(`${text} Open `, el(null, 'a', `${origin}/`, {href: `${origin}/`}));
+}
+
 /* Gives the parent one child for each item. A child whose id stays is kept, with its focus. */
 function fill(parent, items, idOf, make, update = () => {}) {
     const ids = new Set(items.map(idOf));
@@ -72,7 +84,8 @@ const arrayOf = bytes => Uint8Array.from(bytes, c => c.charCodeAt(0));
 const hex = c => c.charCodeAt(0).toString(16).padStart(2, '0');
 const byte = code => String.fromCharCode(code);
 const utf8 = text => Array.from(new TextEncoder().encode(text), byte).join('');
-const escaped = bytes => bytes.replace(/[^]/g, c => c === '\n' ? '\\n' : `\\x${hex(c)}`);
+const ESCAPES = {'\n': '\\n', '\\': '\\\\'};
+const escaped = bytes => bytes.replace(/[^]/g, c => ESCAPES[c] ?? `\\x${hex(c)}`);
 
 /* The first `max` bytes as text; null if they are no UTF-8. */
 function decoded(bytes, max) {
@@ -84,16 +97,19 @@ function decoded(bytes, max) {
     }
 }
 
-/* One line. What is invisible, or turns the text around, becomes \n or \xNN. */
+/* One line. What is invisible, or turns the text around, becomes \n or \xNN. So does a space,
+ * unless it stands alone between other characters. A backslash is doubled, as in the log. */
 function lineOf(bytes, max = 300) {
-    const text = decoded(bytes, max)?.replace(/[\p{C}\p{Zl}\p{Zp}\\]/gu, c => escaped(utf8(c))) ??
+    const line = decoded(bytes, max)?.replace(/(?! )[\p{C}\p{Z}\\]/gu, c => escaped(utf8(c))) ??
         bytes.slice(0, max).replace(/[^ -~]|\\/g, escaped);
+    const text = line.replace(/^ +| +$| {2,}/g, escaped);
     return bytes.length > max ? `${text}…` : text;
 }
 
 /* The reverse, for what a person types. */
 function typedBytes(text) {
-    return utf8(text).replace(/\\n|\\[xX]([0-9a-fA-F]{2})/g, (_, n = '0a') => byte(parseInt(n, 16)));
+    return utf8(text).replace(/\\[n\\]|\\[xX]([0-9a-fA-F]{2})/g,
+                              (all, n = all === '\\n' ? '0a' : '5c') => byte(parseInt(n, 16)));
 }
 
 /* The first key behind all with this prefix; '' if there is none. */
