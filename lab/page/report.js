@@ -165,7 +165,13 @@ function drawCitation(parent, data, json) {
 
 /* Opens the fold that the address names. */
 function follow() {
-    const target = document.getElementById(decodeURIComponent(location.hash.slice(1)));
+    let name = location.hash.slice(1);
+    try {
+        name = decodeURIComponent(name);
+    } catch {
+        /* A percent sign that begins no escape stands for itself. */
+    }
+    const target = document.getElementById(name);
     target?.show?.();
     target?.scrollIntoView();
 }

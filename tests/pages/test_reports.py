@@ -130,6 +130,16 @@ def test_compare_opens_with_which_engine_wins():
         assert json.loads(saved(page, "synod.json")) == data
 
 
+def test_a_phone_keeps_groups_of_cells_together_and_any_fragment_opens_the_report():
+    columns = compared()["answer"]["summary"]["columns"]
+    with view(path("compare.html#5%"), PHONE) as page:
+        page.find("figure.table")
+        per_line = page.js("""const tops = [...document.querySelector('tbody tr').querySelectorAll('td:not(.key)')]
+            .map(cell => cell.offsetTop);
+            return [...new Set(tops)].map(top => tops.filter(other => other === top).length);""")
+        assert per_line == [len(ENGINES)] * len({column["group"] for column in columns if "group" in column})
+
+
 def test_compare_opens_with_the_picture_and_keeps_formulas_out_of_csv():
     loads = "busy-writers-1", "busy-writers-4", "busy-writers-16", "busy-writers"
     expect(sim("compare", "crash-and-partition", *loads, "-e", "raft", "--trials", 1, "-o", path("picture")), GREEN)
