@@ -76,7 +76,7 @@ struct comparison {
     struct compare_cell *cells; /* scripts * engines */
     bool stopped;               /* progress said so: there may be fewer trials */
     uint32_t wrong;             /* cells that did not come out as their script expects */
-    uint32_t voids;             /* those of them in which only void or unfinished trials are wrong */
+    uint32_t voids;             /* those of them whose wrong trials are void or unfinished */
     uint32_t skipped;           /* cells none of whose trials was run */
     uint32_t runs, overloaded;  /* the trials that are done, and those that overload.h names */
 };

@@ -354,6 +354,9 @@ static int set_up(struct play *p, const struct line *l, struct buf *error)
         return l->count == 3 ? set(p, l->words[1], l->words[2], error)
                              : play_refuse(error, ERR_INVALID, "write it like this: set delay 5ms");
     }
+    if (same(verb, "engine") && l->count != 2) {
+        return play_refuse(error, ERR_INVALID, "write it like this: engine raft");
+    }
     if (same(verb, "engine")) {
         int err = read_engine(word, error);
         p->options.engine = err == OK ? engine_by_name(word) : p->options.engine;

@@ -257,7 +257,7 @@ static void add_heartbeat(const struct message *m, uint64_t epoch, uint64_t roun
     ERR_IGNORE(buf_printf(b, ")"));
 }
 
-/* Appends the id of a read or its reply, and the read index that a reply names, unless that is 0. */
+/* Appends the id of a read or its reply, and the read index of a reply, unless that is 0. */
 static void add_read(uint64_t id, uint64_t index, struct buf *b)
 {
     ERR_IGNORE(buf_printf(b, " (id %" PRIu64 ")", id));
@@ -275,8 +275,11 @@ static void add_request_identity(const struct message *m, struct buf *b)
     } else if (m->type == MSG_RAFT_HEARTBEAT_REPLY) {
         const struct raft_heartbeat_reply reply = raft_heartbeat_reply_of(m);
         add_heartbeat(m, reply.term, reply.read_round, b);
-    } else if (m->type == MSG_PAXOS_HEARTBEAT && multi && multi_heartbeat_of(m).leader_ballot != 0) {
-        add_heartbeat(m, multi_heartbeat_of(m).leader_ballot, multi_heartbeat_of(m).read_round, b);
+    } else if (m->type == MSG_PAXOS_HEARTBEAT && multi) {
+        const struct multi_heartbeat beat = multi_heartbeat_of(m);
+        if (beat.leader_ballot != 0) { /* Only a leader's heartbeat gets a reply. */
+            add_heartbeat(m, beat.leader_ballot, beat.read_round, b);
+        }
     } else if (m->type == MSG_PAXOS_HEARTBEAT_REPLY) {
         const struct multi_heartbeat_reply reply = multi_heartbeat_reply_of(m);
         add_heartbeat(m, reply.leader_ballot, reply.read_round, b);

@@ -60,8 +60,8 @@ def test_three_engines_fit_with_pictures_counts_and_logs():
 
 def test_each_put_shows_its_own_cost_where_it_can_be_seen():
     with view(three_engines(3), LAPTOP) as page:
-        newest = ".calls li:first-child .cost"
-        page.wait(f"document.querySelectorAll('{newest}').length === 3")
+        newest = ".calls li:nth-child(-n + 2) .cost"
+        page.wait(f"document.querySelectorAll('{newest}').length === 6")
         page.resize(LAPTOP, WINDOW_HEIGHT)
         page.settle()
         costs = page.js(
@@ -71,7 +71,7 @@ def test_each_put_shows_its_own_cost_where_it_can_be_seen():
             });""",
             newest,
         )
-        assert costs == ["10 messages, 2 round trips", "6 messages, 1 round trip", "6 messages, 1 round trip"]
+        assert costs == 2 * ["10 messages, 2 round trips"] + 4 * ["6 messages, 1 round trip"]
 
 
 def test_events_rules_and_help_take_the_place_of_the_logs():

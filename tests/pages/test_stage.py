@@ -289,6 +289,109 @@ def test_the_script_is_edited_and_the_address_shares_it():
         assert len(before) == 2 and page.js(state) == before
 
 
+def reopened(page):
+    page.driver.refresh()
+    page.wait("'ready' in document.body.dataset")
+
+
+def test_the_rest_of_a_rewound_run_outlasts_a_reload_and_another_engine():
+    with view(shared("nodes 3\nrun 1s\nput 2 7\nrun 1s\n")) as page:
+        page.wait("'ready' in document.body.dataset")
+        page.js("stage.seek(300000);")
+        page.wait("stage.param('at')")
+        reopened(page)
+        assert page.js("return [stage.track.time, stage.track.end];") == [300000, 2000000]
+        page.click(".segments button", "Basic Paxos")
+        page.find(".cluster h2", "Basic Paxos")
+        assert page.js("return [stage.track.time, stage.track.end];") == [300000, 2000000]
+        page.find(".marks [data-kind=call]")
+
+
+def test_back_undoes_whatever_replaces_the_run():
+    def edit():
+        page.click(".tools button", "Script")
+        page.js("document.querySelector('textarea').select();")
+        page.press("nodes 2")
+        page.click(".editor button", "Run")
+
+    def lesson():
+        page.click("nav button", "New here?")
+        page.click("button", "Start with lesson 1")
+
+    with view(shared(LED)) as page:
+        page.click(".caller button", "Put")
+        for replace in (lambda: choose(page, "#nodes", "5 nodes"), lambda: page.click("button", "New cluster"), edit, lesson):
+            replace()
+            page.wait("stage.frames[0].calls.length === 0")
+            page.driver.back()
+            page.wait("stage.frames[0].calls.length === 1 && stage.frames[0].nodes.length === 3")
+        assert not page.all(".lesson")
+
+
+def test_an_edit_outlasts_the_dialog_and_is_in_the_link():
+    with view(shared(LED)) as page:
+        page.click(".tools button", "Script")
+        page.find(".editor textarea").send_keys("crash 3", Keys.ESCAPE)
+        page.click(".tools button", "Script")
+        page.find(".outcome", "your edit")
+        page.js("navigator.clipboard.writeText = async text => window.copied = text;")
+        page.click(".editor button", "Copy link")
+        assert "crash+3" in page.wait("window.copied")
+        page.find(".editor textarea").send_keys("crash 2")
+        page.click(".editor button", "Discard the edit")
+        assert page.find(".editor textarea").get_property("value") == LED + "crash 3\n"
+
+
+def test_the_address_follows_a_run_that_plays():
+    with view(shared(LED)) as page:
+        page.click("#play")
+        page.wait("stage.playing && /run \\d+[um]s\\n$/.test(stage.param('script'))")
+        assert page.js("dispatchEvent(new Event('blur')); return stage.param('script') === stage.script;")
+
+
+def test_skipped_lines_are_named():
+    with view(shared(LED + "drop m999\nrun 1ms\ndeliver m998\n")) as page:
+        page.find(".notice", "drop m999")
+        assert "deliver m998" in page.text(".notice") and "run" not in page.text(".notice")
+
+
+def test_keys_switch_the_engine_only_when_it_is_confirmed():
+    with view(shared(LED)) as page:
+        page.js("arguments[0].focus();", page.find("#switch"))
+        page.press(*3 * [Keys.ARROW_DOWN], Keys.ARROW_UP)
+        assert lines(page) == LED.splitlines()
+        page.press(Keys.ENTER)
+        assert lines(page) == [*LED.splitlines(), "switch multipaxos"]
+
+
+def test_the_menu_and_the_get_button_refuse_what_the_form_refuses():
+    with view(shared(LED)) as page:
+        page.find("#value").send_keys("#")
+        act(page, 2, "Put here")
+        page.find("#value:focus:invalid")
+        page.find("#key").send_keys("#")
+        act(page, 2, "Get here")
+        page.click(".caller button", "Get")
+        assert frame(page)["calls"] == []
+
+
+def test_a_wrong_engine_line_is_told_its_cause():
+    for script, more, cause in (("engine\n", {}, "like this: engine raft"),
+                                ("engine rafft\n", {"engines": "paxos raft"}, '"rafft" is not an engine')):
+        with view(shared(script, **more)) as page:
+            page.find(".outcome.bad", cause)
+
+
+def test_a_probe_does_not_pass_for_an_accept():
+    with view(PLAYGROUND + "#lesson=duel") as page:
+        page.find(".lesson")
+        page.wait("stage.track?.engines[0] === 'paxos'")
+        page.js("stage.command('run 20s');")
+        names = page.js("return stage.frames[0].messages.filter(m => m.held).map(messageLabel);")
+        assert names.count("accept") == 1 and set(names) == {"accept", "probe"}, names
+        assert "no value" in page.js("return messageKind(stage.frames[0].messages.findLast(m => m.held)).meaning;")
+
+
 def test_a_wrong_address_opens_the_editor():
     with view(shared("nodes 3\n<b>fly</b>\n")) as page:
         page.find(".outcome.bad", "Line 2")

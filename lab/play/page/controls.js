@@ -84,7 +84,7 @@ class ClientControls {
         el(form, 'button.primary', {}, 'Put');
         el(form, 'button', {
             type: 'button',
-            onclick: () => stage.command(this.getLine(this.node.value)),
+            onclick: () => this.key.reportValidity() && stage.command(this.getLine(this.node.value)),
         }, 'Get');
         const faults = el(this.box, 'div.faults');
         this.crash = el(faults, 'button', {onclick: () => stage.command('crash leader')});
@@ -93,10 +93,21 @@ class ClientControls {
         this.engine = el(faults, 'select', {
             id: 'switch',
             'aria-label': 'Change the engine while the cluster keeps serving',
-            onchange: () => {
-                stage.command(`switch ${this.engine.value}`);
+            /* A key changes a closed list at each press, so such a choice waits for Enter. */
+            onkeydown: event => {
+                this.browsing = ![' ', 'Enter'].includes(event.key) && !event.altKey;
+                if (event.key === 'Enter' && this.engine.value) {
+                    event.preventDefault();
+                    this.switchEngine();
+                }
+            },
+            onkeyup: () => Object.assign(this, {browsing: false}),
+            onblur: () => {
+                this.browsing = false;
                 this.engine.value = '';
             },
+            onchange: () => this.browsing ? stage.say('Press Enter to switch.')
+                : this.switchEngine(),
         });
         addOptions(this.engine, [['', 'Switch to…'], ...Object.entries(ENGINE_TITLES)]);
         el(this.box, 'p.hint', {}, 'Click a node, a link or a message to act on it.');
@@ -107,9 +118,13 @@ class ClientControls {
         this.key.form.reset();
     }
 
-    /* With one field empty, the line would take the other for the value. */
+    switchEngine() {
+        this.stage.command(`switch ${this.engine.value}`);
+        this.engine.value = '';
+    }
+
     putLine(node) {
-        return `put ${node} ${this.key.value || 'x'} ${this.value.value || 1}`;
+        return `put ${node} ${this.key.value} ${this.value.value}`;
     }
 
     getLine(node) {
@@ -227,19 +242,23 @@ class ScriptEditor {
         this.stage = stage;
         this.tools = el(parent, 'div.tools');
         el(this.tools, 'button', {onclick: () => stage.setUp({fresh: true})}, 'New cluster');
-        el(this.tools, 'button', {onclick: () => this.open(stage.script)}, 'Script');
+        el(this.tools, 'button', {onclick: () => this.resume()}, 'Script');
         this.dialog = el(document.body, 'dialog.editor', {'aria-label': 'The script'});
         el(this.dialog, 'h2', {}, 'The script of this run');
         el(this.dialog, 'p.note', {}, 'Each click adds a line, and the same lines always give ' +
             'the same run. They are also stored in the URL of this page.');
         this.text = el(this.dialog, 'textarea', {
             rows: 12, spellcheck: 'false', autocapitalize: 'off', 'aria-label': 'Script',
+            oninput: () => this.setEdited(true),
         });
         this.said = el(this.dialog, 'p.outcome', {role: 'status'});
         const row = el(this.dialog, 'div.actions');
-        el(row, 'button.primary', {onclick: () => this.run()}, 'Run');
+        el(row, 'button.primary', {onclick: async () => await this.run() && this.dialog.close()},
+            'Run');
         el(row, 'button', {onclick: () => this.copy()}, 'Copy link');
         el(row, 'button', {onclick: () => this.dialog.close()}, 'Close');
+        this.discard = el(row, 'button', {onclick: () => this.open(stage.script)},
+            'Discard the edit');
         const help = el(this.dialog, 'details');
         el(help, 'summary', {}, 'Commands');
         const list = el(help, 'dl');
@@ -253,9 +272,26 @@ class ScriptEditor {
         });
     }
 
+    /** @param {boolean} edited - whether the text has changes that have not been run */
+    setEdited(edited) {
+        this.edited = edited;
+        this.discard.hidden = !edited;
+    }
+
+    /* An edit outlasts the dialog, until it is run or discarded. */
+    resume() {
+        const {edited} = this;
+        this.open(edited ? this.text.value : this.stage.script);
+        if (edited) {
+            this.setEdited(true);
+            this.say('This is your edit, which has not been run.');
+        }
+    }
+
     open(script, error = null) {
         this.stage.pause();
         this.text.value = script;
+        this.setEdited(error !== null);
         this.say('');
         if (!this.dialog.open) {
             this.dialog.showModal();
@@ -274,15 +310,22 @@ class ScriptEditor {
         this.said.classList.toggle('bad', bad);
     }
 
+    /* Resolves to whether the text is on the stage now. */
     async run() {
         const {engines} = this.stage.track;
-        if (await this.stage.load(this.text.value, {engines: engines.length > 1 ? engines : []})) {
-            this.dialog.close();
+        const options = {engines: engines.length > 1 ? engines : [], undoable: true};
+        const loaded = await this.stage.load(this.text.value, options);
+        if (loaded) {
+            this.setEdited(false);
             this.stage.changedSetup();
         }
+        return loaded;
     }
 
     async copy() {
+        if (this.edited && !await this.run()) {
+            return;
+        }
         this.stage.remember();
         try {
             await navigator.clipboard.writeText(location.href);

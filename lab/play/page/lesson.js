@@ -92,6 +92,7 @@ class LessonPanel {
         if (loaded) {
             this.loading = false;
             stage.setParam('script', null);
+            stage.setParam('at', null);
             stage.setParam('engines', null);
             this.look(stage.frames);
         }
@@ -201,6 +202,9 @@ class Course {
 
     open(lesson, broken = false) {
         this.showSheet(null);
+        if (this.stage.param('script') !== null) {
+            this.stage.keepForBack();
+        }
         this.stage.setParam('lesson', lesson.name);
         this.stage.setParam('broken', broken ? 'yes' : null);
         this.panel = new LessonPanel(this, lesson, broken);

@@ -59,7 +59,7 @@ class Menu {
         sentences.filter(text => text).forEach(text => el(this.box, 'p', {}, text));
     }
 
-    /* actions: [[words, command]]; a film has none. */
+    /* actions: [[words, command, a check that may refuse it]]; a film has none. */
     offer(actions, label = '') {
         if (!this.stage.track.live || actions.every(action => !action)) {
             return;
@@ -68,17 +68,20 @@ class Menu {
         if (label) {
             el(row, 'span', {}, label);
         }
-        actions.filter(action => action).forEach(([words, command]) => el(row, 'button', {
+        actions.filter(action => action).forEach(([words, command, check]) => el(row, 'button', {
             title: command,
             onclick: () => {
                 this.close();
-                this.stage.command(command);
+                if (check?.() ?? true) {
+                    this.stage.command(command);
+                }
             },
         }, words));
     }
 
     fillNode(node, frame) {
         const {id, up, held} = node;
+        const {client} = this.stage;
         const [has, lacks] = diskWords(node);
         const peers = frame.nodes.map(peer => peer.id).filter(peer => peer !== id);
         const cut = peers.filter(peer => cutsOf(frame, [id, peer]).length > 0);
@@ -98,8 +101,8 @@ class Menu {
             cut.length > 0 && ['Reconnect', `heal ${id}`],
             up && (held ? ['Release its disk', `release ${id}`] : ['Hold its disk', `hold ${id}`]),
             up && timed && ['Time out now', `timeout ${id}`],
-            up && ['Put here', this.stage.client.putLine(id)],
-            up && ['Get here', this.stage.client.getLine(id)],
+            up && ['Put here', client.putLine(id), () => client.key.form.reportValidity()],
+            up && ['Get here', client.getLine(id), () => client.key.reportValidity()],
         ]);
         this.offer(whole.map(peer => [peer, `cut ${id} ${peer}`]), 'Cut its link to');
         this.offer(cut.map(peer => [peer, `heal ${id} ${peer}`]), 'Heal its link to');

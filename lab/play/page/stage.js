@@ -21,6 +21,9 @@ const PACE = {
     budgetMs: 12, /* of computing, for one picture */
 };
 
+const REMEMBER_MS = 400; /* browsers limit how often a page may change its address */
+const SKIPS_SHOWN = 5;
+
 const HOW_TO_READ = 'A filled arrow is a request, a hollow one is a reply, and a small grey one ' +
     'is a heartbeat. A pale one will be lost. The arc around a node is its timer. The drum ' +
     'beside it is its disk, with the number of writes in flight. A Raft entry shows its value ' +
@@ -62,6 +65,8 @@ class Stage extends EventTarget {
         addEventListener('keydown', event => this.onKey(event), {capture: true});
         addEventListener('pointerdown', () => Object.assign(this, {pointing: true}));
         addEventListener('hashchange', () => this.loadShared());
+        /* The reader may be on the way to the address bar. */
+        addEventListener('blur', () => this.playing && this.remember());
         /* A message or an event must stay under the finger until that is lifted. */
         this.clusters.addEventListener('pointerdown', () => Object.assign(this, {pressed: true}));
         for (const name of ['pointerup', 'pointercancel', 'contextmenu']) {
@@ -111,13 +116,38 @@ class Stage extends EventTarget {
         }
     }
 
-    /* Writes the present into the address. */
+    /* Writes the run, and the place of the present in it, into the address. */
     remember() {
-        clearTimeout(this.rememberSoon);
+        this.cancelRemember();
         if (this.track.live) {
             const {engines} = this.track;
             this.setParam('engines', engines.length > 1 ? engines.join(' ') : null);
-            this.setParam('script', this.script);
+            this.setParam('script', this.track.wholeScript);
+            this.setParam('at', this.track.place);
+        }
+    }
+
+    /* Remembers the run in a moment, unless the reader has gone to another address by then. */
+    rememberSoon() {
+        const {hash} = location;
+        this.rememberTimer ??= setTimeout(() => {
+            this.cancelRemember();
+            if (location.hash === hash) {
+                this.remember();
+            }
+        }, REMEMBER_MS);
+    }
+
+    cancelRemember() {
+        clearTimeout(this.rememberTimer);
+        this.rememberTimer = null;
+    }
+
+    /* Keeps the run in the browser's history, so that Back undoes what is about to replace it. */
+    keepForBack() {
+        if (this.track?.live) {
+            this.remember();
+            history.pushState(null, '', location.href);
         }
     }
 
@@ -125,27 +155,29 @@ class Stage extends EventTarget {
     loadShared() {
         const script = this.live ? this.param('script') : null;
         if (script !== null) {
-            this.load(script, {engines: this.param('engines')?.split(' ')});
+            this.load(script, {engines: this.param('engines')?.split(' '), at: this.param('at')});
         }
         return script !== null;
     }
 
     /*
-     * Runs a script, and pauses at its end or behind `at` of its lines. With several `engines`, it
+     * Runs a script, and pauses at its end or at the place `at`. With several `engines`, it
      * runs on each, side by side; `quiet` hides heartbeats. Resolves to whether it is on the stage
-     * now. The editor shows a script that is wrong.
+     * now. The editor shows a script that is wrong. If `undoable`, Back brings the old run back.
      */
-    async load(script, {engines = [], at = null, quiet = this.quiet} = {}) {
+    async load(script, {engines = [], at = null, quiet = this.quiet, undoable = false} = {}) {
         const load = ++this.loads;
-        clearTimeout(this.rememberSoon);
+        this.cancelRemember();
         try {
-            const rows = script.split('\n');
-            const track = await LiveTrack.open(rows.slice(0, at ?? rows.length).join('\n'),
-                engines.slice(0, SIDE_BY_SIDE_MAX));
+            const track = await LiveTrack.open(script, engines.slice(0, SIDE_BY_SIDE_MAX));
             if (load === this.loads) {
-                track.queue(rows.slice(at ?? rows.length), at);
+                track.goTo(at);
+                if (undoable) {
+                    this.keepForBack();
+                }
                 this.quiet = quiet;
                 this.mount(track);
+                this.say(this.skipWords(track.lines));
             }
             return load === this.loads;
         } catch (error) {
@@ -170,6 +202,7 @@ class Stage extends EventTarget {
 
     mount(track) {
         Object.assign(this, {track, playing: false, stopsAtEnd: false, hasMoved: false});
+        this.cancelRemember();
         this.menu.close();
         this.say('');
         const off = (track.setup ?? []).flatMap(row => row.match(/^set (\w+) off/)?.[1] ?? []);
@@ -190,16 +223,17 @@ class Stage extends EventTarget {
         const setup = this.track.setup.filter(row => {
             return kept.test(row) && !(nodes && row.startsWith('nodes'));
         });
-        const script = fresh ? [...setup, nodes ? `nodes ${nodes}` : ''].join('\n') : this.script;
-        if (await this.load(script, {engines})) {
+        const script = fresh ? [...setup, nodes ? `nodes ${nodes}` : ''].join('\n')
+            : this.track.wholeScript;
+        const at = fresh ? null : this.track.place;
+        if (await this.load(script, {engines, at, undoable: fresh})) {
+            const skips = this.skipWords(this.track.lines);
             this.changedSetup();
             if (playing) {
                 this.play();
             }
-            if (/^\w+ m\d/m.test(script)) {
-                this.say('The script refers to individual messages, which may be different ones ' +
-                         'here.');
-            }
+            this.say(!/^\w+ m\d/m.test(script) ? skips : 'The script refers to individual ' +
+                     `messages, which may be different ones here. ${skips}`);
         }
     }
 
@@ -208,19 +242,29 @@ class Stage extends EventTarget {
         this.remember();
     }
 
+    /**
+     * Names those of these lines of the track that have found nothing to do.
+     * @param {{command: string, skips: string[]}[]} lines
+     */
+    skipWords(lines) {
+        const {engines} = this.track;
+        const told = lines.flatMap(({command, skips}) => skips.flatMap((why, c) => {
+            const where = engines.length > 1 ? ` in ${engineTitle(engines[c])}` : '';
+            return why ? `Nothing happened${where} at “${command}”: ${why}.` : [];
+        }));
+        const more = told.length > SKIPS_SHOWN ? [`And ${told.length - SKIPS_SHOWN} more.`] : [];
+        return [...told.slice(0, SKIPS_SHOWN), ...more].join(' ');
+    }
+
     /* Carries out lines of a script now. In the past, that replaces what came later. */
     command(lines) {
-        const skips = () => this.frames.map(frame => JSON.stringify(frame.skipped));
         this.stopsAtEnd = false;
         this.move(() => {
             this.track.branch();
-            const before = skips();
+            const before = this.track.lines.length;
             this.track.extend(lines.split('\n').map(row => row.trim()));
-            const idle = this.frames.filter((frame, c) => skips()[c] !== before[c]);
-            this.say(idle.map(({engine, skipped}) => {
-                const where = this.frames.length > 1 ? ` in ${engineTitle(engine)}` : '';
-                return `Nothing happened${where}: ${skipped[skipped.length - 1].text}.`;
-            }).join(' ') || (this.hasMoved ? '' : 'Paused. Press ▶\ufe0e to continue.'));
+            this.say(this.skipWords(this.track.lines.slice(before)) ||
+                     (this.hasMoved ? '' : 'Paused. Press ▶\ufe0e to continue.'));
         });
         this.remember();
     }
@@ -287,14 +331,12 @@ class Stage extends EventTarget {
         this.jump(() => this.track.seek(time));
     }
 
-    /* Browsers limit how often a page may change its address, and keys repeat. */
     jump(change, glide = false) {
         Object.assign(this, {playing: false, hasMoved: true});
         this.menu.close();
         this.say('');
         this.move(change, glide);
-        clearTimeout(this.rememberSoon);
-        this.rememberSoon = setTimeout(() => this.remember(), 300);
+        this.rememberSoon();
     }
 
     setQuiet(quiet) {
@@ -338,6 +380,7 @@ class Stage extends EventTarget {
         this.nextTick = requestAnimationFrame(() => this.tick());
         if (!this.pressed && !this.menu.isOpen) {
             this.move(() => this.spend(passedMs));
+            this.rememberSoon();
         }
     }
 

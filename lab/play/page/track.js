@@ -18,7 +18,7 @@ const STORY_MAX = 200; /* events */
 const STEP_MAX_US = 1e6; /* a step gives up if nothing happens for so long */
 const TRACK_MAX_US = 300e6; /* going back replays all, and must stay quick */
 const TRACK_LINES_MAX = 2000;
-const SETUP_LINE = /^(engine|nodes|seed|break|set)\s/;
+const SETUP_LINE = /^(engine|nodes|seed|break|set)(\s|#|$)/;
 
 /* Kinds of marks by a command's first word. Other commands leave none. */
 const COMMAND_MARKS = {
@@ -27,9 +27,10 @@ const COMMAND_MARKS = {
 };
 
 /*
- * A script on one session for each engine. Its commands are `lines`: {command, notes, spans}, with
- * the comments above a command and the time that it takes in each cluster. The present is `into`
- * microseconds into the line of index `at`. Sessions only go forward, so going back replays.
+ * A script on one session for each engine. Its commands are `lines`: {command, notes, spans,
+ * skips}, with the comments above a command, and for each cluster the time that it takes and why it
+ * was skipped, if it was. The present is `into` microseconds into the line of index `at`. Sessions
+ * only go forward, so going back replays.
  */
 class LiveTrack {
     /* engines: none for the one that the script names. Throws a ScriptError. */
@@ -39,6 +40,9 @@ class LiveTrack {
         const count = [...rows, 'run'].findIndex(row => /^[^#]/.test(row) && !SETUP_LINE.test(row));
         track.live = true;
         track.setup = rows.slice(0, count);
+        if (engines.length > 0) {
+            await Session.open(track.setup.join('\n')); /* its own `engine` line may be wrong */
+        }
         track.sessions = await Promise.all((engines.length > 0 ? engines : [null]).map(engine => {
             return Session.open(LiveTrack.withEngine(track.setup, engine).join('\n'));
         }));
@@ -75,9 +79,35 @@ class LiveTrack {
 
     /* The text that leads to the present. */
     get script() {
-        const rows = this.lines.slice(0, this.at).flatMap(line => [...line.notes, line.command]);
-        const begun = this.into > 0 ? [runLine(this.into)] : [];
-        return [...this.setup, ...rows, ...begun, ''].join('\n');
+        return this.textOf(this.lines.slice(0, this.at)) +
+            (this.into > 0 ? `${runLine(this.into)}\n` : '');
+    }
+
+    /* The text of the whole run, with what comes after the present. */
+    get wholeScript() {
+        return this.textOf(this.lines);
+    }
+
+    /* The present as a word for `goTo`, or null at the end of the script. */
+    get place() {
+        return this.at < this.lines.length ? `${this.at}-${this.into}` : null;
+    }
+
+    /**
+     * Ignores a place that this script does not have. With other engines, a line may be shorter.
+     * @param {?string} place
+     */
+    goTo(place) {
+        const [at, into] = place?.match(/^(\d+)-(\d+)$/)?.slice(1).map(Number) ?? [];
+        if (at < this.lines.length) {
+            this.replay(at, Math.max(0, Math.min(into, Math.max(...this.lines[at].spans) - 1)));
+        }
+    }
+
+    /** @param {{command: string, notes: string[]}[]} lines */
+    textOf(lines) {
+        const rows = lines.flatMap(line => [...line.notes, line.command]);
+        return [...this.setup, ...rows, ''].join('\n');
     }
 
     get marks() {
@@ -116,12 +146,12 @@ class LiveTrack {
     }
 
     /* The same, but the present stays before them. */
-    queue(rows, first = 0) {
+    queue(rows) {
         if (rows.length > 0) {
             this.branch();
             const {at} = this;
             const span = Math.max(0, ...this.lines[at - 1]?.spans ?? []);
-            this.extend(rows.map(row => row.trim()), first);
+            this.extend(rows.map(row => row.trim()));
             const merged = Math.max(0, ...this.lines[at - 1]?.spans ?? []) > span;
             this.replay(merged ? at - 1 : at, merged ? span : 0);
         }
@@ -154,7 +184,11 @@ class LiveTrack {
             last.spans = last.spans.map((span, c) => span + spans[c]);
             last.command = runLine(last.spans[0]);
         } else {
-            this.lines.push({command, notes, spans});
+            const skips = this.frames.map(({skipped}, c) => {
+                const isNew = JSON.stringify(skipped) !== JSON.stringify(before[c].skipped);
+                return isNew ? skipped[skipped.length - 1].text : '';
+            });
+            this.lines.push({command, notes, spans, skips});
         }
         this.at = this.lines.length;
         this.frames.forEach((frame, c) => this.noteMarks(frame, before[c], start));

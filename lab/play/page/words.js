@@ -68,6 +68,12 @@ const MESSAGE_WORDS = {
     lead: ['elect', 'A client wants another leader. Please hand over.'],
 };
 
+/* A probe travels as an accept without a value. These are the meanings of it and of its reply. */
+const PROBE_WORDS = {
+    'probe': 'I have had no answer. Did my accept reach you? This message carries no value.',
+    'probe reply': 'I have received your probe. This says nothing about any value.',
+};
+
 /* The Raft paper and the Paxos papers have different words for the same log. */
 const LOG_WORDS = {
     raft: {one: 'entry', many: 'entries', index: 'index', accepted: 'appended', chosen: 'committed'},
@@ -119,7 +125,7 @@ function messageKind(message) {
         family: refusal ? 'refuse' : family === 'idle' && !message.idle ? 'ask' : family,
         answer: answer !== undefined,
         refusal,
-        meaning: message.reject ? no ?? yes : yes,
+        meaning: message.reject ? no ?? yes : PROBE_WORDS[messageLabel(message)] ?? yes,
     };
 }
 

@@ -86,6 +86,17 @@ def test_the_page_lists_each_lesson_with_its_number():
     assert listed == [(str(i), lesson["name"]) for i, lesson in enumerate(lessons.lessons(), 1)]
 
 
+def test_the_page_names_the_harm_that_the_alarm_shows():
+    words = {"lost": "a write is lost", "split": "two nodes apply different values", "stale": "a client reads an old value"}
+    listed = dict(re.findall(r"`#lesson=([\w-]+)` \| (.+) \|", lessons.read("docs/learn/playground.md")))
+    for lesson in (lesson for lesson in lessons.lessons() if "break" in lesson):
+        step = lesson["step"][-1]
+        start = lesson["break"]["script"] + lesson["start"]["script"]
+        harm = frame_after(start + step["before"], step["script"], None)["harm"]
+        assert listed[lesson["name"]] == words[harm["kind"]] if harm else listed[lesson["name"]] not in words.values(), \
+            (lesson["name"], harm)
+
+
 def test_a_wrong_file_is_refused_with_its_line():
     good = "title: t\nstart: s\nquestion: q\nhint: h\ngoal: g\nstep: s\n    run 1ms\nanswer: a\n"
     for text, said in ((good + "\ntitel: t\n", ":10: a lesson has no part 'titel'"),
