@@ -1,6 +1,6 @@
 # libsynod-consensus and its headers.
 
-.PHONY: library install-library install-library-1.2
+.PHONY: library install-library
 
 # The engines for other programs (docs/learn/library.md). Objects of its own, the same for every BUILD.
 LIB := build/lib
@@ -40,12 +40,7 @@ $(LIB)/$(LIB_NAME).a: $(LIB)/consensus.o
 	@echo '  AR    $@'
 	@$(AR) rcsD $@ $<
 
-# The rpm also holds the library under the soname of release 1.2. A link would not do: during an upgrade,
-# ldconfig would point it at the old file, and then delete it with that file.
-LIB_1_2 := $(LIB)/$(LIB_NAME).so.1.2.$(VERSION)
-$(LIB_1_2): SONAME := $(LIB_NAME).so.1.2
-
-$(LIB)/$(LIB_NAME).so.$(VERSION) $(LIB_1_2): $(LIB)/consensus.o
+$(LIB)/$(LIB_NAME).so.$(VERSION): $(LIB)/consensus.o
 	@echo '  LINK  $@'
 	@$(CC) -Wl,-z,relro,-z,now $(CFLAGS) $(LDFLAGS) -shared \
 	  -Wl,-soname,$(SONAME),-z,defs,-Bsymbolic-functions -o $@ $<
@@ -64,7 +59,3 @@ install-library: library
 	  'Version: $(VERSION)' 'Cflags: -I$${includedir}' 'Libs: -L$${libdir} -lsynod-consensus' \
 	  | sed -e '2,3s|=$(PREFIX)/|=$${prefix}/|' -e '1,3s/ /\\ /g' \
 	  > '$(DESTDIR)$(LIBDIR)/pkgconfig/synod-consensus.pc'
-
-install-library-1.2: $(LIB_1_2)
-	install -D -m 755 -t '$(DESTDIR)$(LIBDIR)' $<
-	ln -sf $(<F) '$(DESTDIR)$(LIBDIR)/$(LIB_NAME).so.1.2'

@@ -45,10 +45,4 @@ case $DPKG_MAINTSCRIPT_NAME:$1 in
     divert --remove --rename
     echo "synod-etcd: /usr/bin/etcd no longer runs Synod. Do not start etcd on Synod's data: it fails, or serves an empty store."
     ;;
-  postrm:upgrade | postrm:abort-upgrade)
-    # Release 1.1.0 would never remove the diversion, so a return to it must do that.
-    if dpkg --compare-versions "$2" lt 1.2 && ! has_etcd; then
-      divert --remove --no-rename
-    fi
-    ;;
 esac

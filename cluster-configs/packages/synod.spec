@@ -57,7 +57,7 @@ package has it as an archive.
 
 %install
 # Links the programs once more, with other libraries, in a folder of their own.
-make -s -C '%{synod_tree}' install install-library-1.2 DESTDIR=%{buildroot} PREFIX=%{_prefix} LIBDIR=%{_libdir} \
+make -s -C '%{synod_tree}' install DESTDIR=%{buildroot} PREFIX=%{_prefix} LIBDIR=%{_libdir} \
   BIN=%{_builddir} LIBS='%{synod_libs}'
 ln -s synod %{buildroot}%{_bindir}/etcd
 gzip -9n %{buildroot}%{_mandir}/man?/*

@@ -1,7 +1,7 @@
 # run-tests: needs library
 """Programs that were linked against a released libsynod-consensus keep working (docs/learn/library.md).
 
-The commits in tests/upgrade-from pin the interface, so the comparison holds on every architecture.
+The last commit in tests/upgrade-from pins the interface, so the comparison holds on every architecture.
 """
 
 import os
@@ -17,8 +17,7 @@ from synod_cluster import ROOT, free_ports, wait_for
 
 pytestmark = pytest.mark.needs("git", "gcc", "readelf", "/sbin/ldconfig")
 
-*OLDER, LAST = (version for version in upgrade_sources() if version not in {"1.0.0", "1.1.0"})
-RELEASES = [*(pytest.param(version, marks=pytest.mark.long) for version in OLDER), LAST]
+*_, LAST = upgrade_sources()
 GROWING = {"FORMAT_NEWEST", "TRACE_KINDS"}  # These end lists that may get longer.
 
 
@@ -29,15 +28,15 @@ def sh(folder, command):
 @pytest.fixture(scope="module")
 def new(tmp_path_factory):
     prefix = tmp_path_factory.mktemp("new")
-    sh(ROOT, f"make -s -o library -o build/lib/consensus.o install-library install-library-1.2 PREFIX={prefix}")
+    sh(ROOT, f"make -s -o library -o build/lib/consensus.o install-library PREFIX={prefix}")
     return prefix
 
 
-@pytest.fixture(scope="module", params=RELEASES)
-def old(request, tmp_path_factory):
-    prefix = tmp_path_factory.mktemp(request.param)
+@pytest.fixture(scope="module")
+def old(tmp_path_factory):
+    prefix = tmp_path_factory.mktemp(LAST)
     sources = "Makefile mk scripts base consensus docs/learn/udp-example.c"
-    sh(ROOT, f"git archive {upgrade_sources()[request.param]} {sources} | tar -xmC {prefix}")
+    sh(ROOT, f"git archive {upgrade_sources()[LAST]} {sources} | tar -xmC {prefix}")
     sh(prefix, f"make -s install-library PREFIX={prefix} CFLAGS_release=-O0 WERROR=")
     return prefix
 

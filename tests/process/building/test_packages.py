@@ -92,10 +92,10 @@ def test_the_rpms_hold_it_too_and_need_only_what_rhel_9_has():
     main, devel, static = packages("rpm")
     for package in main, devel, static:
         out("sh", "-c", 'mkdir -p "$1" && rpm2archive - <"$0" | tar -xzpC "$1"', package, root)
-    matches_make_install(root, "usr/share/licenses/synod/copyright", "install-library-1.2", "LIBDIR=/usr/lib64")
+    matches_make_install(root, "usr/share/licenses/synod/copyright", "LIBDIR=/usr/lib64")
     query = functools.partial(out, "rpm", "--dbpath", f"{WORK.name}/db", "-qp")
     assert query("--list", static) == "/usr/lib64/libsynod-consensus.a\n"
-    assert re.findall(r"libsynod-consensus\.so\.(.*?)\(", query("--provides", main)) == ["1.2", "1.3"]
+    assert re.findall(r"libsynod-consensus\.so\.(.*?)\(", query("--provides", main)) == ["1.3"]
     assert "pkgconfig(synod-consensus)" in query("--provides", devel)
     if not Path("/etc/debian_version").read_text().startswith("12"):
         raise Skip("only an rpm from Debian 12 is promised to run on RHEL 9")
