@@ -146,29 +146,6 @@ static bool is_own(const struct sockaddr_storage *address)
     return number != EAFNOSUPPORT && number != EADDRNOTAVAIL;
 }
 
-static bool same_host(const struct sockaddr_storage *a, const struct sockaddr_storage *b)
-{
-    if (a->ss_family != b->ss_family) {
-        return false;
-    }
-    if (a->ss_family == AF_INET) {
-        return ((const struct sockaddr_in *) a)->sin_addr.s_addr ==
-               ((const struct sockaddr_in *) b)->sin_addr.s_addr;
-    }
-    return memcmp(&((const struct sockaddr_in6 *) a)->sin6_addr,
-                  &((const struct sockaddr_in6 *) b)->sin6_addr, sizeof(struct in6_addr)) == 0;
-}
-
-bool addresses_contain(const struct addresses *addresses, const struct sockaddr_storage *address)
-{
-    for (uint32_t i = 0; i < addresses->count; i++) {
-        if (same_host(&addresses->at[i], address)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool addresses_own(const struct addresses *addresses, struct address_text *ret_host)
 {
     const struct sockaddr_storage *best = NULL;

@@ -60,9 +60,6 @@ void address_resolve(const char *host, uint16_t port, struct addresses *ret_addr
  * before IPv6. False if it has none of them. */
 bool addresses_own(const struct addresses *addresses, struct address_text *ret_host);
 
-/* Whether one of the addresses has the same IP address as `address`. Ports do not count. */
-bool addresses_contain(const struct addresses *addresses, const struct sockaddr_storage *address);
-
 /* As address_resolve, without blocking. The loop calls on_done once, with borrowed addresses; the
  * lookup is gone then. Each may cost a thread, so wait for one before you repeat it. */
 struct address_lookup *address_lookup_start(struct uv_loop_s *loop, const char *host, uint16_t port,

@@ -34,7 +34,6 @@ struct api_link {
     bool beyond_log;        /* the peer is silent, and will need a snapshot */
     uint64_t round_trip_us; /* 0: unknown */
     const char *error;      /* why it is not up; "": unknown */
-    const char *fallback;   /* the address in use while the peer's name is wrong, or "" */
 };
 
 /* Snapshot files (docs/internals/storage-format.md). etcdctl finds the checksum by what is left of

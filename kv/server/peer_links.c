@@ -161,11 +161,6 @@ static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
     if (up) {
         p->news.reason[0] = '\0';
         DIAG_INFO("connected to node %u (%s, %s)", peer, p->name, p->address.text);
-        const char *fallback = transport_fallback(l->transport, peer);
-        if (fallback[0] != '\0') {
-            DIAG_WARN("%s does not lead to node %u; using %s, from where that node has connected",
-                      p->address.text, peer, fallback);
-        }
         /* Bitnami's script takes etcd's line as proof that this node is still a member. */
         const struct server_context *c = l->context;
         if (c->options->as_etcd &&
@@ -267,7 +262,7 @@ static int make_hello(void *ctx, uint32_t to, struct buf *out)
     replica_hello(l->context->replica, to, &hello);
     server_limits_tell(l->context->options, &hello);
     hello.damage = to == 0 ? damage_bits(replica_damage(l->context->replica)) : 0;
-    hello.urgent_lane = true;
+    hello.urgent_lane = true; /* A peer of 1.9.0 dials that lane only if the hello says so. */
     hello.client_urls = peer_links_client_urls(l, l->context->dir->data.id);
     peer_trust_prove(l->context, tls_identity_key(l->context->dir->key), to != 0, &hello);
     if (to == 0 && l->uncertified) { /* the replica's answer is to an earlier hello */
@@ -314,9 +309,6 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     if (err == OK) {
         transport_hurry(l->transport, hello.from); /* it counts only once this node reaches it */
     }
-    if (dialled != NULL) {
-        dialled->urgent_lane = hello.urgent_lane;
-    }
     const char *urls = hello.client_urls;
     struct peer_link *member = err == OK ? peer_links_find(l, hello.from) : NULL;
     if (member != NULL && urls != NULL && urls[strspn(urls, MEMBER_URL_CHARACTERS ",")] == '\0') {
@@ -327,11 +319,6 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     }
     *ret_peer = hello.from;
     return err;
-}
-
-static bool has_urgent_lane(void *ctx, uint32_t peer)
-{
-    return peer_links_find(ctx, peer)->urgent_lane;
 }
 
 static bool is_member(void *ctx, uint32_t peer, const uint8_t *key)
@@ -519,7 +506,7 @@ int peer_links_start(struct peer_links *l, struct server_context *context,
     options.identity = l->context->dir->key;
     options.make_hello = make_hello;
     options.on_hello = on_hello;
-    options.has_urgent_lane = has_urgent_lane;
+    options.urgent_lane = true;
     options.is_member = is_member;
     options.on_frame = on_frame;
     options.on_loss = on_loss;

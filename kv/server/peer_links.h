@@ -29,8 +29,7 @@ struct peer_link {
     char client_urls[MEMBER_TEXT_SIZE]; /* from its latest hello */
     bool leaving;
     bool linked;
-    bool urgent_lane; /* its latest answer to a hello offered one */
-    bool dropped;     /* this node dropped a message from it, and has not told the replica yet */
+    bool dropped; /* this node dropped a message from it, and has not told the replica yet */
     struct logged_reason news; /* why it is not connected */
 
     /* With tls.peer_ca, the certificates of its latest accepted hello in each direction. */

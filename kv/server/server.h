@@ -64,7 +64,7 @@ struct server_options {
     const char *peer_names; /* these two are the lists of struct tls_demands */
     const char *peer_hosts;
 
-    struct transport_options transport; /* only limits, times, seed and fallback */
+    struct transport_options transport; /* only limits, times and seed */
     struct replica_options replica;     /* the server fills in who the node is, and the trace */
     struct api_options api;             /* the server fills in seed, ctx and its functions */
 

@@ -235,14 +235,11 @@ void server_figures(void *ctx, struct api_figures *ret_figures)
     }
     for (size_t i = 0; i < ARRAY_SIZE(s->links.peers); i++) {
         const struct peer_link *p = &s->links.peers[i];
-        const struct transport *t = s->links.transport;
-        const char *fallback = t == NULL ? "" : transport_fallback(t, p->id);
         ret_figures->links[i] = (struct api_link) {.id = p->id,
                                                    .up = p->linked,
                                                    .beyond_log = p->beyond_log,
                                                    .round_trip_us = p->round_trip_us,
-                                                   .error = p->news.reason,
-                                                   .fallback = fallback};
+                                                   .error = p->news.reason};
     }
     scrubber_statistics(&s->scrubber, s->disk.log_size + s->disk.state_size, ret_figures);
 }

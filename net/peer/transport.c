@@ -263,12 +263,6 @@ bool transport_connected(const struct transport *t, uint32_t peer)
     return link != NULL && link_connected(link);
 }
 
-const char *transport_fallback(const struct transport *t, uint32_t peer)
-{
-    const struct link *link = find_link(t, peer);
-    return link == NULL ? "" : link_fallback(link);
-}
-
 bool transport_has_urgent_lane(const struct transport *t, uint32_t peer)
 {
     const struct link *link = find_link(t, peer);

@@ -11,8 +11,8 @@
  * A link to a peer has two lanes, and each lane is a TCP connection. An urgent frame therefore does
  * not wait behind bulk frames in any queue, socket buffer, congestion window or proxy. Each lane
  * keeps its order, either may overtake the other, and when one breaks, the link closes both. The
- * bulk lane is the connection that carried the hellos. The urgent lane is dialled next, if the peer
- * accepts one. Until it is up, urgent frames use the bulk lane, where later ones may overtake them.
+ * bulk lane is the connection that carried the hellos. The urgent lane is dialled next. Until it is
+ * up, urgent frames use the bulk lane, where later ones may overtake them.
  *
  * Strangers, which is anybody who can reach the port, cannot keep the peers out. At most
  * TRANSPORT_STRANGERS_MAX connections wait for their greeting, each with less than 100 kB, whatever
@@ -39,7 +39,7 @@
 
 enum {
     TRANSPORT_HELLO_MAX = 16 * 1024,    /* bytes of a hello */
-    TRANSPORT_PROOF_MAX = 8 * 1024 + 8, /* more for a certificate in it; not so in release 1.0.0 */
+    TRANSPORT_PROOF_MAX = 8 * 1024 + 8, /* more for a certificate in it */
     TRANSPORT_FRAME_MAX = 1 << 30,      /* bytes of a frame between members */
     TRANSPORT_STRANGERS_MAX = 32,
     TRANSPORT_HANDSHAKES_MAX = 100,
@@ -76,9 +76,7 @@ struct transport_options {
     uint64_t connect_timeout_ms;   /* also: written bytes must be acknowledged within */
     uint64_t handshake_timeout_ms; /* from the first connection to both hellos */
     uint64_t seed;
-    /* Allows fallback addresses (see transport_fallback). A running copy of a member can then pass
-     * for the member, so that both sides of a partition have a quorum. */
-    bool fallback;
+    bool urgent_lane; /* Without it, this node dials only the bulk lane. */
     const struct tls_identity *identity; /* borrowed for the life of the transport */
     /* Appends this node's hello, as it is now, within the two limits above. `to`: the peer
      * that was dialled; 0: an answer to a node that dialled this one, after on_hello, whatever
@@ -91,9 +89,6 @@ struct transport_options {
      * if an older one says hello after it. */
     int (*on_hello)(void *ctx, const struct transport_greeting *g, uint32_t *ret_peer,
                     struct buf *why);
-    /* Whether the hello that on_hello has just accepted from this dialled peer offers an urgent
-     * lane. May be NULL: no peer does. */
-    bool (*has_urgent_lane)(void *ctx, uint32_t peer);
     /* Whether this key (TLS_KEY_SIZE bytes) proves that an accepted peer is a member. From then on,
      * its connection may carry frames up to TRANSPORT_FRAME_MAX. May be NULL: no key does. */
     bool (*is_member)(void *ctx, uint32_t peer, const uint8_t *key);
@@ -178,11 +173,6 @@ void transport_hurry(struct transport *t, uint32_t peer);
 
 /* Whether frames to the peer are queued rather than dropped now. */
 bool transport_connected(const struct transport *t, uint32_t peer);
-
-/* With options.fallback, if a member's host name does not lead to it, the transport dials the IP
- * address from which the member has connected. Returns that address while the link depends on it,
- * and otherwise "". The text is valid for this turn of the loop. */
-const char *transport_fallback(const struct transport *t, uint32_t peer);
 
 /* Whether urgent frames to the peer have a connection of their own now. */
 bool transport_has_urgent_lane(const struct transport *t, uint32_t peer);

@@ -340,19 +340,6 @@ static bool is_member(void *owner)
            o->is_member(o->ctx, v->peer, conn_key(v->conn));
 }
 
-bool porter_member_address(const struct porter *p, uint32_t peer,
-                           struct sockaddr_storage *ret_address)
-{
-    LIST_FOR_EACH(&p->visitors, node) {
-        struct visitor *v = list_entry(node, struct visitor, node);
-        if (v->peer == peer && is_member(v) && conn_address(v->conn, ret_address)) {
-            listener_unmap((struct sockaddr_in6 *) ret_address);
-            return true;
-        }
-    }
-    return false;
-}
-
 static const struct conn_events events = {
     .on_ready = on_ready,
     .on_secured = on_secured,

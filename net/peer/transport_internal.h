@@ -142,7 +142,6 @@ void link_redial(struct link *link);
 void link_hurry(struct link *link);
 
 bool link_connected(const struct link *link);
-const char *link_fallback(const struct link *link);
 bool link_has_urgent_lane(const struct link *link);
 
 /* Closes and frees `link`, which is in no list any more, when libuv has let go of it. */
@@ -160,10 +159,6 @@ void porter_connection(struct porter *p, struct uv_tcp_s *listener);
 
 /* Whether a connection that this peer has dialled is open. */
 bool porter_has_peer(const struct porter *p, uint32_t peer);
-
-/* Gives the address from which this peer is connected, if it has proven a member's key. */
-bool porter_member_address(const struct porter *p, uint32_t peer,
-                           struct sockaddr_storage *ret_address);
 
 /* Closes what this peer has dialled. */
 void porter_close_peer(struct porter *p, uint32_t peer);

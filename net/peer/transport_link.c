@@ -11,11 +11,6 @@
  *
  * These are the states of the bulk lane. Once it is UP, the link dials the same address again for
  * the urgent lane. If that attempt fails, the link stays up with one lane and tries again later.
- *
- * A member that has moved dials in before DNS has followed. So when all addresses of its name have
- * failed, the link tries the one that the member came from, with the same handshake. It keeps this
- * fallback address only until the name leads to the member again (name_probe.h). It does so only
- * with options.fallback, because a copy of the member would pass that handshake too.
  */
 
 #include "net/peer/transport_internal.h"
@@ -28,7 +23,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "net/peer/name_probe.h"
 #include "net/resolver.h"
 
 enum {
@@ -77,8 +71,6 @@ struct outgoing {
     bool reported_up; /* what on_link was called with last */
     char reported[REASON_SIZE];
     struct sockaddr_storage dialled; /* the address of `conn` */
-    char fallback[INET6_ADDRSTRLEN]; /* the fallback address of this attempt, or "" */
-    struct name_probe *probe;        /* runs while the link is UP at the fallback address */
 };
 
 static void connect_next(struct outgoing *o, const char *reason);
@@ -119,8 +111,6 @@ static void drop_urgent(struct outgoing *o)
 /* Gives up both connections; their frames are lost. */
 static void drop_conn(struct outgoing *o)
 {
-    name_probe_close(o->probe);
-    o->probe = NULL;
     drop_urgent(o);
     if (o->conn != NULL) {
         conn_close(o->conn);
@@ -266,7 +256,7 @@ static const struct conn_events urgent_events = {
     .on_lost = on_urgent_lost,
 };
 
-/* The timer of a link that is UP runs only if the peer accepts an urgent lane. */
+/* The timer of a link that is UP runs only with options.urgent_lane. */
 static void on_urgent_timer(struct outgoing *o)
 {
     const struct transport_options *options = &o->shared->options;
@@ -306,37 +296,17 @@ static void on_secured(void *owner)
     }
 }
 
-static void on_name_found(void *ctx, bool elsewhere)
-{
-    struct outgoing *o = ctx;
-    ASSERT(o->state == LINK_UP);
-    name_probe_close(o->probe);
-    o->probe = NULL;
-    if (elsewhere) {
-        link_redial(&o->link);
-    }
-}
-
 static void link_up(struct outgoing *o)
 {
     struct transport_shared *shared = o->shared;
-    const struct transport_options *options = &shared->options;
     (void) uv_timer_stop(&o->timer); /* never fails */
-    if (options->has_urgent_lane != NULL && options->has_urgent_lane(options->ctx, o->link.peer)) {
+    if (shared->options.urgent_lane) {
         timer_start(o, 0);
     }
     o->state = LINK_UP;
     o->was_up = true;
     o->quick_dials = 0;
     o->up_since_ms = uv_now(shared->loop);
-    if (o->fallback[0] != '\0') {
-        o->probe = name_probe_new(shared, &(struct name_probe_options){.host = o->host,
-                                                                       .port = o->port,
-                                                                       .address = &o->dialled,
-                                                                       .key = conn_key(o->conn),
-                                                                       .on_found = on_name_found,
-                                                                       .ctx = o});
-    }
     report(o, true, "connected");
     if (o->state == LINK_UP) {
         report_loss(o);
@@ -359,10 +329,8 @@ static void on_frame(void *owner, struct blob *body)
     if (!conn_closed(c) && err == OK) {
         link_up(o);
     } else if (!conn_closed(c)) {
-        if (o->fallback[0] == '\0') {
-            (void) snprintf(o->refusal, sizeof o->refusal, "%.*s", (int) why.size,
-                            (const char *) why.data);
-        }
+        (void) snprintf(o->refusal, sizeof o->refusal, "%.*s", (int) why.size,
+                        (const char *) why.data);
         connect_next(o, o->refusal);
     }
     buf_release(&why);
@@ -405,34 +373,6 @@ static int dial(struct outgoing *o, const struct sockaddr_storage *to)
     return conn_dial(o->conn, address);
 }
 
-/* Starts to connect to the fallback address, if there is one that this attempt has not tried. If
- * that fails too, the link reports `reason`, which says why the name has failed. */
-static bool dial_fallback(struct outgoing *o, const char *reason)
-{
-    struct sockaddr_storage at;
-    const bool has_name = address_parse(o->host, o->port, &at) != OK;
-    if (!has_name || o->fallback[0] != '\0') {
-        return false;
-    }
-    if (!porter_member_address(o->shared->porter, o->link.peer, &at) ||
-        addresses_contain(&o->addresses, &at)) {
-        return false;
-    }
-    if (at.ss_family == AF_INET) {
-        struct sockaddr_in *v4 = (struct sockaddr_in *) &at;
-        v4->sin_port = htons(o->port);
-        (void) uv_ip4_name(v4, o->fallback, sizeof o->fallback); /* it fits */
-    } else {
-        struct sockaddr_in6 *v6 = (struct sockaddr_in6 *) &at;
-        v6->sin6_port = htons(o->port);
-        (void) uv_ip6_name(v6, o->fallback, sizeof o->fallback); /* it fits */
-    }
-    if (o->refusal[0] == '\0' && reason != o->refusal) {
-        (void) snprintf(o->refusal, sizeof o->refusal, "%s", reason); /* it may be cut */
-    }
-    return dial(o, &at) == 0;
-}
-
 /* Tries the addresses that are left; `reason` is why the one before did not do. */
 static void connect_next(struct outgoing *o, const char *reason)
 {
@@ -444,9 +384,6 @@ static void connect_next(struct outgoing *o, const char *reason)
         }
         reason = uv_strerror(rv);
         drop_conn(o);
-    }
-    if (o->shared->options.fallback && dial_fallback(o, reason)) {
-        return;
     }
     char both[REASON_SIZE];
     reason = o->refusal[0] != '\0' ? o->refusal : reason;
@@ -463,7 +400,6 @@ static void on_lookup(void *ctx, const struct addresses *addresses)
     struct outgoing *o = ctx;
     o->addresses = *addresses;
     o->tried = 0;
-    o->fallback[0] = '\0';
     o->refusal[0] = '\0';
     connect_next(o, addresses->why);
 }
@@ -562,12 +498,6 @@ void link_hurry(struct link *link)
 bool link_connected(const struct link *link)
 {
     return ((const struct outgoing *) (const void *) link)->state == LINK_UP;
-}
-
-const char *link_fallback(const struct link *link)
-{
-    const struct outgoing *o = (const struct outgoing *) (const void *) link;
-    return o->probe == NULL ? "" : o->fallback;
 }
 
 bool link_has_urgent_lane(const struct link *link)

@@ -98,11 +98,6 @@ def test_only_false_turns_off_the_bootstrap_and_the_manifests_repeat(value, boot
     assert f'bootstrap: "{json.dumps(bootstraps)}"' in first
 
 
-def test_no_pod_uses_fallback_addresses():
-    text = render(SECURE, "template", "synod").stdout
-    assert "SYNOD_ENDPOINTS" in text and "SYNOD_PEER_FALLBACK" not in text
-
-
 def test_only_allow_open_sets_the_variable_and_passwords_make_certificates_optional():
     passwords = {"tls": {"secret": "node"}, "auth": {"rootSecret": "root"}}
     for values, expected in ({}, (True, False)), (SECURE, (False, False)), (passwords, (False, True)):

@@ -88,12 +88,6 @@ static void on_link(void *ctx, uint32_t peer, bool up, const char *reason)
     (void) snprintf(n->reason, sizeof n->reason, "%s", reason);
 }
 
-static bool has_urgent_lane(void *ctx, uint32_t peer)
-{
-    (void) peer;
-    return ((struct end *) ctx)->dials_urgent_lane;
-}
-
 static void on_loss(void *ctx, uint32_t peer)
 {
     struct end *n = ctx;
@@ -137,7 +131,6 @@ struct end *end_new(uint32_t id)
         .make_hello = make_hello,
         .on_hello = on_hello,
         .on_frame = on_frame,
-        .has_urgent_lane = has_urgent_lane,
         .on_link = on_link,
         .on_loss = on_loss,
         .on_refused = on_refused,

@@ -31,7 +31,6 @@ struct end {
     uint32_t downs;
     uint32_t losses;
     uint32_t frames_before_loss; /* how many frames it had at the latest loss */
-    bool dials_urgent_lane;
     char reason[128];
     uint32_t refused;
     char refused_reason[128];

@@ -107,7 +107,6 @@ static void add_local(struct api *a, const struct replica_status *status, bool d
                 m->beyond_log = l->beyond_log;
                 m->round_trip_us = l->up ? l->round_trip_us : 0;
                 m->link_error = PB_TEXT(l->up ? "" : l->error);
-                m->fallback_address = PB_TEXT(l->fallback);
             }
         }
     }

@@ -254,10 +254,6 @@ int serve_run(struct cli *cli, const struct cli_args *args, struct serve *s)
         return code;
     }
     etcd_member_warn(s->options.dir.path);
-    if (s->options.transport.fallback) {
-        DIAG_WARN("SYNOD_PEER_FALLBACK is deprecated: a running copy of a member can take its "
-                  "place, and acknowledged writes can be lost; unset the variable");
-    }
     for (const struct config_warning *w = s->config->warnings; w != NULL; w = w->next) {
         DIAG_WARN("%s: %s", w->place, w->text);
     }

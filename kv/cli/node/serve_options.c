@@ -185,19 +185,6 @@ static int map_gate(struct cli *cli, const struct cli_args *args, struct serve *
     return CLI_OK;
 }
 
-static int map_peer_fallback(struct cli *cli, struct transport_options *transport)
-{
-    const char *value = cli_getenv(cli, "SYNOD_PEER_FALLBACK");
-    if (value == NULL || strcmp(value, "0") == 0) {
-        return CLI_OK;
-    }
-    if (strcmp(value, "1") != 0) {
-        return cli_fail(cli, CLI_USAGE, "SYNOD_PEER_FALLBACK %s: give 1 (on) or 0 (off)", value);
-    }
-    transport->fallback = true;
-    return CLI_OK;
-}
-
 int cli_first_revision(struct cli *cli, const struct cli_value *flag, uint64_t *revision)
 {
     if (flag->set && (flag->number < 1 || (uint64_t) flag->number > FIRST_REVISION_MAX)) {
@@ -228,10 +215,6 @@ int serve_map_options(struct cli *cli, const struct cli_args *args, struct serve
     config_apply(s->config, o);
     serve_map_tls(cli, s->config, args, o);
     code = check_tls(cli, s);
-    if (code != CLI_OK) {
-        return code;
-    }
-    code = map_peer_fallback(cli, &o->transport);
     if (code != CLI_OK) {
         return code;
     }

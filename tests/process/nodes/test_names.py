@@ -7,7 +7,6 @@ import contextlib
 import ctypes
 import functools
 import multiprocessing
-import os
 import shutil
 import signal
 import socket
@@ -19,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from small_disk import become_root
-from synod_cluster import OK, PATIENCE, SYNOD, USAGE, Cluster, Node, Skip, synod, wait_for
+from synod_cluster import OK, PATIENCE, SYNOD, Cluster, Node, Skip, synod, wait_for
 
 pytestmark = pytest.mark.needs("ip", "mount")
 
@@ -32,7 +31,6 @@ def run_inside(case):
     become_root()
     if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0 or subprocess.call(["ip", "link", "set", "lo", "up"]):
         raise Skip("needs a network namespace")
-    os.environ.pop("SYNOD_PEER_FALLBACK", None)
     global HOSTS
     with tempfile.TemporaryDirectory(prefix="synod-test-") as etc:
         HOSTS = f"{etc}/hosts"
@@ -131,104 +129,29 @@ def move(node):
     node.start(f"--listen-peer=127.0.0.1:{node.peer_port}")
 
 
-def allow_fallback():
-    """Applies to all nodes of this case, which has a process of its own."""
-    os.environ["SYNOD_PEER_FALLBACK"] = "1"
-
-
-def forget_logs(c):
-    for node in c.nodes.values():
-        Path(node.log_path).write_text("")
-
-
-def warns_of_name(c):
-    answer = c.cli("why")
-    return b"does not lead to n2, which answers at 127.0.0.1" in answer.stdout
-
-
 def accepts_a_put(c):
     wait_for(lambda: c.cli("put", "k", "v", node=1).returncode == OK, "a put")
 
 
 @in_namespaces
-def test_by_default_a_member_counts_only_at_its_name():
+def test_a_member_counts_only_at_its_name():
     names(a="127.0.0.11", b="127.0.0.12")
     with cluster("a", "b") as c:
         c.start()
-        for env in {}, {"SYNOD_PEER_FALLBACK": "0"}:
-            c.kill()
-            forget_logs(c)
-            c[1].start(env=env)
-            move(c[2])
-            c[2].says("connected to node 1")
-            assert c.cli("put", "k", "v", node=1, flags=["--timeout=3s"]).returncode != OK
-            assert "connected to node 2" not in c[1].log()
-            assert "deprecated" not in c[1].log()
+        c.kill()
+        for node in c.nodes.values():
+            Path(node.log_path).write_text("")
+        c[1].start(env={"SYNOD_PEER_FALLBACK": "1"})  # Chart 1.6.0 sets this, and it has no effect.
+        move(c[2])
+        c[2].says("connected to node 1")
+        assert c.cli("put", "k", "v", node=1, flags=["--timeout=3s"]).returncode != OK
+        assert "connected to node 2" not in c[1].log()
         names(a="127.0.0.11", b="127.0.0.1")
         accepts_a_put(c)
 
 
 @in_namespaces
-def test_a_bad_value_for_the_fallback_is_refused():
-    for command in ["serve", "--init"], ["etcd"]:
-        with tempfile.TemporaryDirectory(prefix="synod-test-") as folder:
-            answer = synod(*command, "--data-dir", f"{folder}/data", env={"SYNOD_PEER_FALLBACK": "yes"})
-            assert answer.returncode == USAGE
-            assert b"SYNOD_PEER_FALLBACK yes: give 1 (on) or 0 (off)" in answer.stderr
-            assert {p.name for p in Path(folder).glob("data/*")} <= {"member"}  # `synod etcd` writes this marker first
-
-
-@in_namespaces
-def test_a_member_serves_before_its_name_has_followed():
-    allow_fallback()
-    names(a="127.0.0.11", b="127.0.0.12")
-    with cluster("a", "b") as c:
-        c.start()
-        move(c[2])
-        accepts_a_put(c)
-        wait_for(lambda: warns_of_name(c), "a warning")
-        assert [c[n].log().count("SYNOD_PEER_FALLBACK is deprecated") for n in (1, 2)] == [1, 2], "one for each start"
-        names(a="127.0.0.11", b="127.0.0.12 127.0.0.1")
-        wait_for(lambda: not warns_of_name(c), "the end of the warning")
-        accepts_a_put(c)
-
-
-@in_namespaces
-def test_a_link_returns_to_a_name_that_leads_to_another_interface_of_the_member():
-    allow_fallback()
-    names(a="127.0.0.11", b="127.0.0.12")
-    with cluster("a", "b") as c:
-        c.start()
-        c.kill(2)
-        names(a="127.0.0.11", b="192.0.2.1")
-        c[2].start(f"--listen-peer=0.0.0.0:{c[2].peer_port}", f"--listen-client=127.0.0.12:{c[2].client_port}")
-        wait_for(lambda: warns_of_name(c), "a warning")
-        names(a="127.0.0.11", b="127.0.0.12")
-        wait_for(lambda: not warns_of_name(c), "the end of the warning")
-        accepts_a_put(c)
-        assert "refused a connection" not in c[2].log()
-
-
-@in_namespaces
-def test_only_a_proven_member_with_a_name_gets_a_fallback_address():
-    allow_fallback()
-    names(a="127.0.0.11", b="127.0.0.12")
-    for host, bootstrapped in ("127.0.0.12", True), ("b", False):
-        with cluster("a", host) as c:
-            if bootstrapped:
-                c.start()
-                c.kill()
-                forget_logs(c)
-            move(c[2])
-            c[1].start()
-            c[2].says("connected to node 1")
-            assert c.cli("put", "k", "v", node=1, flags=["--timeout=3s"]).returncode != OK
-            assert "connected to node 2" not in c[1].log()
-
-
-@in_namespaces
 def test_a_copy_does_not_displace_the_member_at_the_name():
-    allow_fallback()
     names(a="127.0.0.11", b="127.0.0.12")
     with cluster("a", "b") as c:
         c.start()
@@ -240,27 +163,8 @@ def test_a_copy_does_not_displace_the_member_at_the_name():
             copy.start(f"--listen-peer=127.0.0.1:{copy.peer_port}", f"--listen-client={copy.endpoint}")
             c[1].says("node 2 is running twice")
             accepts_a_put(c)
-            assert not warns_of_name(c)
         finally:
             copy.kill()
-
-
-@in_namespaces
-def test_a_link_fault_holds_at_a_fallback_address():
-    allow_fallback()
-    names(a="127.0.0.11", b="127.0.0.12")
-    with cluster("a", "b") as c:
-        c.start()
-        c.kill()
-        forget_logs(c)
-        faults = Path(c.dir, "cluster.faults")
-        faults.write_text("1 0 0 2>1 :cut\n")
-        c[1].start("--local-cluster", c.dir)
-        move(c[2])
-        c[1].says("connected to node 2")
-        assert c.cli("put", "k", "v", node=1, flags=["--timeout=3s"]).returncode != OK
-        faults.unlink()
-        accepts_a_put(c)
 
 
 @in_namespaces

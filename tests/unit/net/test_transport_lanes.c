@@ -41,11 +41,18 @@ struct dialler {
     struct stranger *bulk;
 };
 
+static struct end *start_with_urgent_lane(uint32_t id)
+{
+    struct end *n = end_new(id);
+    n->options.urgent_lane = true;
+    end_open(n);
+    return n;
+}
+
 static struct dialler start_dialler(void)
 {
-    struct dialler d = {.node = end_start(1)};
+    struct dialler d = {.node = start_with_urgent_lane(1)};
     uint16_t port = 0;
-    d.node->dials_urgent_lane = true;
     d.listener = listen_raw(&port);
     end_dial(d.node, 2, "127.0.0.1", port);
     d.bulk = stranger_accept(d.listener);
@@ -94,9 +101,8 @@ static struct stranger *dial_bulk_lane(const struct end *n, uint32_t id)
 
 TEST(test_lanes_urgent_frame_overtakes_a_large_one)
 {
-    struct end *a = end_start(1);
+    struct end *a = start_with_urgent_lane(1);
     struct end *b = end_start(2);
-    a->dials_urgent_lane = true;
     end_dial(a, 2, "127.0.0.1", transport_port(b->t));
     run_until(transport_has_urgent_lane(a->t, 2));
     assert_int_equal(send_large(a), OK);
@@ -124,7 +130,7 @@ TEST(test_lanes_urgent_frame_passes_a_full_bulk_lane)
     listen_end(d.listener);
 }
 
-TEST(test_lanes_peer_without_the_offer_gets_one_connection_in_order)
+TEST(test_lanes_link_without_the_option_has_one_connection_in_order)
 {
     struct end *a = NULL;
     struct end *b = NULL;
@@ -203,7 +209,7 @@ TEST(test_lanes_idle_bulk_lane_sends_empty_frames)
     struct end *a = end_new(1);
     struct end *b = end_start(2);
     a->options.reconnect_max_ms = 1;
-    a->dials_urgent_lane = true;
+    a->options.urgent_lane = true;
     end_open(a);
     end_dial(a, 2, "127.0.0.1", transport_port(b->t));
     run_until(stats_of(b).frames_received > 4); /* two of them are hellos */
