@@ -263,20 +263,6 @@ static void log_progress(const struct node_data *data, uint64_t before, uint64_t
     }
 }
 
-/* The cache stands in for the first records, once `it` has come to them. */
-static int take_heads(struct node_data *data, struct store_iter *it, bool *taken)
-{
-    uint64_t count = 0;
-    if (*taken || data->heads.store == NULL || !store_iter_valid(it) ||
-        !bytes_has_prefix(store_iter_key(it), bytes_of((const uint8_t[]){ROW_RECORD}, 1))) {
-        return OK;
-    }
-    *taken = true;
-    int err = record_heads_restore(&data->heads, it, data->machine, &count);
-    data->rows += count;
-    return err;
-}
-
 /* Feeds every row of the state store to the state machine. */
 static int restore_rows(const struct node_data_options *o, struct node_data *data,
                         struct error *error)
@@ -285,7 +271,6 @@ static int restore_rows(const struct node_data_options *o, struct node_data *dat
     char newer[96] = "this program does not support its type";
     const uint64_t total = store_disk_size(data->state) - store_value_files_size(data->state);
     uint64_t read = 0;
-    bool heads_taken = false;
     data->machine = state_new(o->machine);
     if (o->memory != NULL && !o->read_only) {
         const uint64_t bytes = store_disk_size(data->state);
@@ -298,7 +283,7 @@ static int restore_rows(const struct node_data_options *o, struct node_data *dat
     }
     store_iter_skim(it, !o->reads_values);
     store_iter_seek(it, (struct bytes){NULL, 0});
-    while (err == OK && store_iter_valid(it)) {
+    while (store_iter_valid(it)) {
         const struct bytes key = store_iter_key(it);
         const uint32_t skimmed = (uint32_t) store_iter_note(it);
         err = skimmed != 0 ? state_restore_head(data->machine, key, store_iter_value(it), skimmed)
@@ -314,12 +299,8 @@ static int restore_rows(const struct node_data_options *o, struct node_data *dat
         log_progress(data, read, read + store_iter_value(it).size, total);
         read += store_iter_value(it).size;
         store_iter_next(it);
-        err = take_heads(data, it, &heads_taken);
     }
-    err = err != OK ? err : store_iter_error(it);
-    if (data->heads.store != NULL && !heads_taken) {
-        record_heads_drop(&data->heads); /* the state has no records */
-    }
+    err = store_iter_error(it);
     if (err == OK) {
         err = state_restore_done(data->machine);
     }
@@ -368,33 +349,6 @@ int node_data_reload(const struct node_data *data, uint64_t applied, struct stat
     }
     *ret_machine = again.machine;
     return OK;
-}
-
-static void open_heads(const struct node_data_options *o, struct node_data *data)
-{
-    if (o->device == NULL && !o->read_only && store_persists(o->state_store)) {
-        record_heads_open(&data->heads, o->dir,
-                          (struct heads_source){data->state, data->state_path});
-    }
-}
-
-/* Only the state itself can show that it is damaged, so a try with the cache is not the last. */
-static int restore_state(const struct node_data_options *o, struct node_data *data,
-                         struct error *error)
-{
-    open_heads(o, data);
-    if (data->heads.store != NULL) {
-        /* The cache would hide records that do not fit a state without its last write. */
-        const bool suspect = o->state_damaged || store_had_zeroed_end(data->state);
-        if (!suspect && restore_rows(o, data, NULL) == OK) {
-            return OK;
-        }
-        DIAG_INFO("%s does not match the state, so this start reads all values", data->heads.path);
-        record_heads_drop(&data->heads);
-        state_free(data->machine);
-        data->rows = 0;
-    }
-    return restore_rows(o, data, error);
 }
 
 static int log_lost(const struct node_data_options *o, struct error *error)
@@ -456,7 +410,7 @@ static int create(const struct node_data_options *o, struct logstore_options log
         return err;
     }
     err = open_state(o, !half_made, data, error);
-    err = err != OK ? err : restore_state(o, data, error);
+    err = err != OK ? err : restore_rows(o, data, error);
     if (err != OK) {
         return err;
     }
@@ -500,7 +454,7 @@ static int read_state(const struct node_data_options *o, struct node_data *data,
 {
     int err = open_state(o, false, data, error);
     if (err == OK) {
-        err = restore_state(o, data, error);
+        err = restore_rows(o, data, error);
     }
     if (err == OK && o->state_damaged && data->rows > 0) {
         error_add(error, ERR_STATE_DAMAGED, "%s is marked as damaged", data->state_path);
@@ -553,10 +507,6 @@ static bool is_alone(const struct node_data *data)
 static int renew_state(const struct node_data_options *o, struct node_data *data,
                        struct error *error)
 {
-    if (data->heads.path == NULL) {
-        open_heads(o, data); /* the state did not even open */
-    }
-    record_heads_drop(&data->heads);
     store_close(data->state);
     data->state = NULL;
     state_free(data->machine);
@@ -752,6 +702,11 @@ static int take_over(const struct node_data_options *o, struct node_data *data, 
     if (err != OK) {
         return err;
     }
+    if (o->device == NULL) {
+        /* Releases up to 1.9.0 cache the state's records here. A rollback should find no stale
+         * cache, but it also checks the cache, so a failure is no reason to stop. */
+        ERR_IGNORE(store_destroy(o->state_store, node_dir_path(o->dir, "heads").text, NULL, NULL));
+    }
     if (data->damage == NULL) {
         /* What a crash left of a snapshot, or of the state before it. */
         return store_destroy(o->state_store, data->spare_path, o->device, error);
@@ -836,7 +791,6 @@ void node_data_close(struct node_data *data)
     logstore_recovery_release(&data->recovery);
     state_free(data->machine);
     node_snapshot_close(data);
-    record_heads_release(&data->heads);
     store_close(data->state);
     free(data->state_path);
     free(data->spare_path);

@@ -26,7 +26,6 @@
 
 #include "base/buf.h"
 #include "base/error.h"
-#include "kv/datadir/record_heads.h"
 #include "kv/disk/log/logstore.h"
 #include "kv/disk/store.h"
 #include "kv/replica/replica.h"
@@ -120,7 +119,6 @@ struct node_data {
     struct state_options machine_options;
     char *state_path;
     char *spare_path;
-    struct record_heads heads;
     struct node_spare spare;
     struct node_view views[NODES_MAX + VIEWS_MAX]; /* those of peers first */
 };

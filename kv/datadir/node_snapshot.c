@@ -80,7 +80,7 @@ static void skip_records(struct store_iter *it, const struct snapshot_job *job)
     }
 }
 
-/* A start from DIR/heads does not count the records of the database, and every receiver would
+/* The database may have gained records through damage since the start, and every receiver would
  * refuse a wrong number. So the sender has to notice it. */
 static int count_row(struct node_view *view, struct bytes key, struct bytes value)
 {
@@ -255,7 +255,6 @@ static int spare_switch(struct node_data *data, struct error *error)
     char *old_path = data->state_path;
     ASSERT(data->spare.store != NULL);
     ASSERT(data->spare.machine == NULL);
-    record_heads_drop(&data->heads);
     data->state = data->spare.store;
     data->state_path = data->spare_path;
     data->spare.store = old;

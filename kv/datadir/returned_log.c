@@ -23,7 +23,7 @@
  * file that is missing altogether is left to the stores, which know whether they need it. */
 static bool is_replaced(const char *dir, const char *name, const struct stat *held)
 {
-    static const char *const folders[] = {".", "log", STATE_DATABASES, "heads"};
+    static const char *const folders[] = {".", "log", STATE_DATABASES};
     bool found = false;
     for (size_t i = 0; i < ARRAY_SIZE(folders); i++) {
         struct stat named;

@@ -29,7 +29,6 @@ struct store {
     pthread_mutex_t write_lock; /* store_defragment writes, too */
     int fatal; /* under write_lock: what the first failed write returned, else OK */
     bool leftovers; /* See store_had_leftovers. */
-    bool zeroed_end; /* See store_had_zeroed_end. */
 
     pthread_mutex_t error_lock; /* readers and the writer may fail at the same time */
     struct store_note notes[STORE_NOTES_MAX]; /* These three fields are under error_lock. */

@@ -29,7 +29,7 @@ static const struct {
     {"log", "the entries, and what the node has voted for and promised; synced before it responds"},
     {STATE_FIRST, "the keys with their history, leases and users; derived from the log"},
     {STATE_SECOND, "the same data; alternates with 'state' when a snapshot arrives from a peer"},
-    {"heads", "the keys of a large state without their values, for a fast start; only a cache"},
+    {"heads", "a cache of releases up to 1.9.0, which the next start deletes"},
     {"key", "the secret key that identifies this node to the others"},
     {"members", "who this node is and where its cluster is, in case the log cannot be read"},
     {"written", "counts the log's writes, to detect a truncated log"},

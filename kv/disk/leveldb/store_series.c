@@ -358,7 +358,6 @@ int store_series_open(const char *path, const struct store_options *options,
         store_series_close(&s->base);
         return rc;
     }
-    s->base.zeroed_end = s->parts[MAIN]->zeroed_end || s->parts[SERIES]->zeroed_end;
     *ret_store = &s->base;
     return OK;
 }

@@ -295,7 +295,6 @@ int store_values_open_take(struct store *rows, const char *path,
         return rc;
     }
     v->base.leftovers = rows->leftovers || value_catalog_has_unlisted(&v->catalog);
-    v->base.zeroed_end = rows->zeroed_end;
     *ret_store = &v->base;
     return OK;
 }

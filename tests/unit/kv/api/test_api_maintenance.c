@@ -291,7 +291,6 @@ TEST(test_api_snapshot_restores_the_state_of_its_beginning)
     expect_restored(&status);
 }
 
-/* A start from DIR/heads does not read the records, so it cannot notice that. */
 TEST(test_api_snapshot_of_a_database_that_has_lost_a_delete_reports_damage)
 {
     static const uint8_t value[LARGE];

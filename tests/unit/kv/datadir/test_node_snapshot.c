@@ -80,7 +80,6 @@ TEST(test_node_snapshot_gives_each_peer_the_rows_that_came)
     expect_read(9, 4096, chunk_of(1, test.rows_count), true);
 }
 
-/* A start from DIR/heads does not read the records, so it cannot notice that. */
 TEST(test_node_snapshot_of_a_database_that_has_lost_a_delete_reports_damage)
 {
     const struct snapshot_job read = {.kind = SNAPSHOT_READ, .peer = 7, .bytes_max = 4096};

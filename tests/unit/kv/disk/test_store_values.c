@@ -781,7 +781,6 @@ static int skim_read_only(void)
 {
     struct store_iter *it = NULL;
     assert_ok(reopen((struct store_options) {.read_only = true}));
-    assert_true(store_had_zeroed_end(store));
     assert_ok(store_iter_new(store, &it));
     store_iter_skim(it, true);
     for (store_iter_seek(it, bytes_str("")); store_iter_valid(it); store_iter_next(it)) {
