@@ -139,7 +139,7 @@ static void take_failure(struct query *q, uint32_t column, const struct client_r
     const char *error = cli_format(q->cli, "%s%s", result->text, cli_advice(q->cli, result->text));
     q->sources[column].final = cli_is_final(result);
     if (result->status == GRPC_UNIMPLEMENTED) {
-        give_up(q, column, "too old", "its release cannot show the log; upgrade it");
+        give_up(q, column, "refuses", "it does not have Synod's call for showing the log");
     } else if (cli_is_denied(result->text)) {
         give_up(q, column, "cannot log in", error);
     } else if (!has_quorum && q->grid.rows == 0 && result->outcome != CLIENT_UNREACHABLE) {

@@ -154,11 +154,9 @@ static void node_has_gone_back(struct log_follower *f)
 
 static void node_has_refused(struct log_follower *f, const struct client_result *result)
 {
-    const bool old = result->status == GRPC_UNIMPLEMENTED;
-    const char *text =
-        old ? "this server cannot send its log; an archive needs a node that runs a Synod release "
-              "after 1.0.0"
-            : result->text;
+    const char *text = result->status == GRPC_UNIMPLEMENTED
+                           ? "this server cannot send its log; an archive needs a Synod node"
+                           : result->text;
     if (cli_is_final(result) && result->status != GRPC_RESOURCE_EXHAUSTED) {
         f->round.refusals++;
         if (!f->round.foreign) {

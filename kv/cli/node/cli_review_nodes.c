@@ -131,9 +131,8 @@ static void identify(struct survey *s, uint32_t i)
     describe(r->cli, i, n);
     const Api__ConfigurationMember *self = why_member(row->known, row->known->node);
     if (n->is == NULL) {
-        findings_add(
-            &r->findings, FINDING_WARNING, n->name,
-            "it responds but does not describe itself, so nothing is compared; upgrade it");
+        findings_add(&r->findings, FINDING_WARNING, n->name,
+                     "it responds but does not describe itself, so nothing is compared");
     } else if (strcmp(n->is->cluster, c->cluster.name) != 0) {
         findings_add(
             &r->findings, severity_of_stranger(c), n->name,
@@ -263,7 +262,6 @@ static const char *harm_of(const char *key)
         {"limits.quota_bytes", "the lowest quota stops all puts"},
         {"limits.history_keep_", "the shortest retention applies to all nodes"},
         {"timing.compaction_ms", "the compaction interval changes with the leader"},
-        {"limits.frame_bytes_max", "a node of release 1.3.0 or older may refuse large messages"},
         {"timing.request_timeout_ms", "a request works at one node and fails at another"},
         {"limits.request_bytes_max", "a request works at one node and fails at another"},
         {"limits.receive_bytes_max", "a request works at one node and fails at another"},

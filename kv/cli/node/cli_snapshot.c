@@ -277,7 +277,7 @@ static bool download(struct save *s)
     return true;
 }
 
-/* Synod 1.0.0 and etcd ignore the format that the request asks for. */
+/* etcd ignores the format that the request asks for. */
 static int check_format(const struct save *s)
 {
     uint8_t head[SNAPSHOT_FILE_BLOCK];
@@ -286,9 +286,9 @@ static int check_format(const struct save *s)
     if (!s->format.set || etcd == (s->format.number == SAVE_ETCD)) {
         return CLI_OK;
     }
-    return cli_fail(s->cli, CLI_REFUSED, "nothing was saved: %s",
-                    etcd ? "this server is etcd, and sends only its own format; leave out --format"
-                         : "this node is too old to send etcd's format; upgrade it first");
+    return cli_fail(s->cli, CLI_REFUSED,
+                    "nothing was saved: this server sends only %s format; leave out --format",
+                    etcd ? "etcd's" : "Synod's");
 }
 
 /* A name of the file, also while it has none in its directory. */

@@ -254,8 +254,7 @@ static int reach_nodes(struct edit *e, const char *outcome)
         if (t->errors[i] != NULL) {
             code = cli_fail(e->cli, CLI_UNREACHABLE, "%s does not respond (%s); %s", name,
                             t->errors[i], outcome);
-        } else if (t->views[i] != NULL && !t->views[i]->obeys_faults &&
-                   !t->views[i]->takes_faults) {
+        } else if (t->views[i] != NULL && !t->views[i]->obeys_faults) {
             code = cli_fail(e->cli, CLI_REFUSED,
                             "%s takes no faults: this version of 'synod cluster' must have started "
                             "it; %s; 'synod cluster restart %s%s' takes it over",

@@ -340,8 +340,7 @@ static void on_look(void *ctx, const struct client_result *result)
         node_redial(n, "no response in time"); /* TCP may take minutes to find a mended network */
     } else if (!is_sound(v)) {
         bool stranger = result->outcome == CLIENT_OK || result->status == GRPC_UNIMPLEMENTED;
-        node_lose(n, stranger ? "this is not a Synod node, or it runs an older release"
-                              : result->text);
+        node_lose(n, stranger ? "this is not a Synod node" : result->text);
     } else {
         bool same = n->view != NULL && n->view->known->node == v->known->node &&
                     n->view->status->synod_incarnation == v->status->synod_incarnation &&

@@ -134,9 +134,6 @@ static void begin_recording(struct traced_node *n, const Api__TraceResponse *res
     if (n->down || n->recording != 0) {
         note_gap(n, "it was not recording all the time");
     }
-    if (!response->has_slots) {
-        note_gap(n, "it runs an older release, which reports other slots and no refusals");
-    }
     n->in_flight = 0;
     if (n->down) {
         keep(n, (struct diagram_event) {.time_us = response->clock_us, .kind = TRACE_START});
