@@ -683,14 +683,7 @@ static bool explain_link(struct findings *list, const char *who, const Api__Conf
                      "less, or give the link more bandwidth",
                      why_name(m, list->arena));
     }
-    const bool misnamed = m->fallback_address[0] != '\0';
-    if (misnamed) {
-        findings_add(list, FINDING_WARNING, who,
-                     "%.300s does not lead to %s, which answers at %.60s; if this lasts, correct "
-                     "the name in DNS",
-                     m->peer, why_name(m, list->arena), m->fallback_address);
-    }
-    return m->saturated || misnamed;
+    return m->saturated;
 }
 
 static void explain_present(struct inquiry *in, const Api__ConfigurationMember *self,

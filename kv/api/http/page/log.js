@@ -43,7 +43,6 @@ function remarkOf(cluster, id) {
 async function loadColumn(session, {id, invited}, from, to) {
     const cluster = session.cluster, at = cluster.endpoint(id), name = cluster.nameOf(id);
     if (!at) return {name, remark: invited ? 'invited' : 'unreachable'};
-    if (!at.view.shows_log) return {name, remark: 'too old'};
     if (!session.nodes.includes(at)) return {name, remark: 'cannot log in'};
     const remark = remarkOf(cluster, id), slots = new Map();
     const options = {at, ms: LOOK_MS};
