@@ -86,7 +86,7 @@ static const struct {
     {ERR_TIMEOUT, {GRPC_UNAVAILABLE, REFUSAL_TIMEOUT}},
     {ERR_SESSION_EXPIRED,
      {GRPC_FAILED_PRECONDITION, REFUSAL_SESSION
-      ": start a new one with sequence 1; whether the request was applied before is unknown"}},
+      ": start a new one; whether the request was applied before is unknown"}},
     {ERR_USER_EMPTY, {GRPC_INVALID_ARGUMENT, REFUSAL_NO_USER}},
     {ERR_AUTH_TOKEN, {GRPC_UNAUTHENTICATED, REFUSAL_TOKEN}},
     {ERR_PERMISSION, {GRPC_PERMISSION_DENIED, REFUSAL_PERMISSION}},
