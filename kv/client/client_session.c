@@ -14,9 +14,10 @@ enum { DATE_LIFE_US = 1000 * 1000 };
 
 void client_sessions_drop(struct client *c)
 {
-    while (!list_empty(&c->sessions)) {
-        free(list_entry(list_pop_front(&c->sessions), struct client_session, node));
+    LIST_FOR_EACH_SAFE(&c->sessions, node, after) {
+        free(list_entry(node, struct client_session, node));
     }
+    list_init(&c->sessions);
 }
 
 static struct client_session *session_take(struct client *c)

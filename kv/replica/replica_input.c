@@ -58,8 +58,8 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
         return args->admission.may_wait ? ERR_AGAIN : ERR_TOO_MANY_REQUESTS;
     }
     struct replica_write_args logged = *args;
-    logged.dated = args->dated && args->session != 0 &&
-                   members_format(&r->members) >= FORMAT_DATED_SESSIONS;
+    logged.dated =
+        args->dated && args->session != 0 && members_format(&r->members) >= FORMAT_DATED_SESSIONS;
     struct blob *grant = NULL;
     bool too_new = !members_format_allows(&r->members, args->tag);
     bool no_space = !too_new && space_monitor_refuses(&r->space, args);

@@ -24,6 +24,5 @@ void key_replacer_tick(struct key_replacer *k)
     struct call *call = call_table_open_internal(k->calls, UINT64_MAX, k, on_done);
     k->proposing = true;
     ctx->dirty = true;
-    write_queue_propose_take(k->writes, call, TAG_AUTH_REPLACE_KEY,
-                             auth_replace_key_new(k->key));
+    write_queue_propose_take(k->writes, call, TAG_AUTH_REPLACE_KEY, auth_replace_key_new(k->key));
 }
