@@ -3,8 +3,8 @@
  *
  * A match is a table of two engines, with a row for each situation (situation.h). Every engine
  * meets one reference, which is Raft if that was run.
- * A row names a winner only if the interval of stats_paired excludes zero. The rows of one script,
- * in all matches, count as one family of comparisons. Its verdicts therefore do not depend on which
+ * A row names a winner by advice_wins, as the marks and the advice do. The rows of one script, in
+ * all matches, count as one family of comparisons. Its verdicts therefore do not depend on which
  * other scripts are run.
  */
 #ifndef SYNOD_LAB_COMPARE_RANKING_H

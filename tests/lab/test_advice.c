@@ -2,6 +2,8 @@
  * test_advice.c - the advice follows the results, whichever side they favour, and never rests on
  * one measure that another contradicts.
  */
+#include <math.h>
+
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "lab/compare/answer/advice.h"
@@ -120,4 +122,32 @@ TEST(test_advice_names_no_winner_on_a_busy_machine)
     compare_release(&c);
     buf_release(&error);
     scenario_release(&script.scenario);
+}
+
+TEST(test_advice_covers_the_gets_and_the_tail)
+{
+    struct advice_row rows[ROWS] = {
+        {{"", 0, MEASURE_PAUSE, SITUATION_OWN, "s"}, {20 * MS, 20 * MS}, false},
+        {{"", 0, MEASURE_MAJORITY_PUT, SITUATION_OWN, "s"}, {20 * MS, 20 * MS}, false},
+        {{"", 0, MEASURE_MAJORITY_PUT_P99, SITUATION_OWN, "s"}, {114 * MS, 81 * MS}, false},
+        {{"", 0, MEASURE_MAJORITY_GET, SITUATION_OWN, "s"}, {13 * MS, 20 * MS}, false},
+        {{"", 0, MEASURE_MAJORITY_GET_P99, SITUATION_OWN, "s"}, {30 * MS, 30 * MS}, false},
+    };
+    expect_advice(rows, "The runs vary too much to rank A and B by p99 put or median get.");
+    rows[2].shown = rows[3].shown = true;
+    expect_advice(rows, "In \"s\", A has faster gets, but B has a lower p99 of puts. That is a "
+                        "trade-off.");
+    for (uint32_t i = 0; i < ROWS; i++) {
+        rows[i].situation.kind = SITUATION_PLAIN; /* The standard screen lacks these columns. */
+    }
+    expect_advice(rows, "With s, A has faster gets (13.0 against 20.0 ms), but B has a lower p99 "
+                        "of puts (81.0 against 114.0 ms).");
+    rows[1] = (struct advice_row) {rows[1].situation, {20 * MS, 10 * MS}, true};
+    rows[3].shown = false;
+    expect_advice(rows, "Choose B over A for faster puts with s.");
+    for (uint32_t i = 0; i < ROWS; i++) {
+        rows[i].situation.kind = SITUATION_OWN;
+        rows[i].means[0] = fmax(rows[i].means[0], rows[i].means[1]);
+    }
+    expect_advice(rows, "Choose B over A for faster puts (median and p99) in \"s\".");
 }

@@ -220,7 +220,7 @@ TEST(test_measure_times_count_from_the_fault)
     assert_near(m->values[MEASURE_FIRST_COMMIT], 810.0 * MS);
     assert_near(m->values[MEASURE_LEADERS], 1);
     assert_near(m->values[MEASURE_CAMPAIGNS], 2);
-    assert_int_equal(m->faults_count, 4);
+    assert_int_equal(m->lead.leader, 1);
 }
 
 /* What comes after a violation is no down-time, and nobody looked for what was lost. */
@@ -742,4 +742,29 @@ TEST(test_measure_change_has_its_pause_and_each_bucket_its_latencies)
     assert_near(m->spreads[43].min_us, 2.0 * MS);
     assert_near(m->spreads[43].median_us, 10.0 * MS);
     assert_near(m->spreads[43].max_us, 350.0 * MS);
+}
+
+/* Answers come every 150 ms and take 100 ms, and the last one comes 170 ms before the end. */
+static bool ends_in_an_open_pause(uint64_t fault_ms, uint64_t mended_us)
+{
+    struct record r;
+    begin(&r, "raft");
+    struct scenario probed = *r.scenario;
+    probed.probes = SWITCH_ON;
+    r.scenario = &probed;
+    fault_log_begin(&r.faults, (struct fault_span) {.from_us = fault_ms * MS, .to_us = mended_us});
+    for (uint64_t ms = 130; ms <= 9730; ms += 150) {
+        put(&r, 1, ms, ms + 100, CALL_ANSWERED);
+    }
+    r.faults.warm_up_us = 1000 * MS;
+    const struct measured *m = measure(&r);
+    assert_near(m->values[MEASURE_PAUSE], 170.0 * MS);
+    return (m->unfinished & MEASURE_BIT(MEASURE_PAUSE)) != 0;
+}
+
+TEST(test_measure_an_ordinary_last_gap_is_no_open_outage)
+{
+    assert_false(ends_in_an_open_pause(5000, 6000 * MS));
+    assert_false(ends_in_an_open_pause(5000, UINT64_MAX));
+    assert_true(ends_in_an_open_pause(9800, UINT64_MAX)); /* No later write was answered. */
 }

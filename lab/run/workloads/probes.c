@@ -211,7 +211,7 @@ static bool drained(struct workload *w, bool late)
     const struct probes *p = (const struct probes *) w;
     if (!p->recovered && late) {
         run_fail(w->run, "D18", "the cluster takes no put after the troubles of its disks: %s",
-                 err_name(p->err));
+                 run_error_name(w->run, p->err));
     }
     return p->recovered;
 }

@@ -4,6 +4,7 @@
 #include "lab/run/workloads/workload.h"
 
 #include "base/assert.h"
+#include "proto/refusal.h"
 
 void *workload_new(struct run *r, const struct workload_ops *ops, size_t size)
 {
@@ -39,6 +40,32 @@ void workload_timers_turn(struct workload *w, uint64_t now)
 void workload_seed(const struct run *r, struct rng *rng, uint64_t salt, uint32_t index)
 {
     rng_init(rng, r->scenario->seed ^ salt ^ (uint64_t) index << 50);
+}
+
+const char *run_error_name(const struct run *r, int err)
+{
+    return err == ERR_NO_LEADER && !engine_has_leader(run_engine(r)) ? "no majority"
+                                                                     : err_name(err);
+}
+
+const char *run_refusal_cause(const struct run *r, int err, const char *text)
+{
+    switch (err) {
+    case ERR_NOT_BEGUN:
+        return "the cluster was not bootstrapped yet";
+    case ERR_UNREACHABLE:
+        return "the node was down, or did not take the call";
+    case ERR_TIMEOUT: /* A write without an answer has an unknown outcome instead. */
+        return "a read got no answer in time";
+    case ERR_NO_LEADER: /* Real processes give this code to any passing refusal. */
+        if (text != NULL && text[0] != '\0' && !refusal_begins(text, REFUSAL_NO_LEADER)) {
+            return "the node was busy or unavailable";
+        }
+        return engine_has_leader(run_engine(r)) ? "the node had no leader"
+                                                : "the node could not reach a majority";
+    default:
+        return err_text(err);
+    }
 }
 
 bool run_unavailable(int err)

@@ -64,6 +64,12 @@ void workload_timers_turn(struct workload *w, uint64_t now);
 /* Gives one client a random generator of its own. `salt` differs between the workloads. */
 void workload_seed(const struct run *r, struct rng *rng, uint64_t salt, uint32_t index);
 
+/* Returns err_name, except that an engine without a leader is not said to lack one. */
+const char *run_error_name(const struct run *r, int err);
+
+/* Returns a static text that says why a call was refused. `text` is the answer's, or NULL. */
+const char *run_refusal_cause(const struct run *r, int err, const char *text);
+
 /* Returns whether any call may end with this error while something is broken. */
 bool run_unavailable(int err);
 
