@@ -37,6 +37,7 @@ struct run_op {
     struct witness floor_by;
     uint64_t floor_us; /* when it began */
     uint64_t sequence; /* PUT asked again under its old name, after later ones; else 0 */
+    uint64_t session;  /* with `sequence`, the other half of that name */
     uint32_t number;   /* in the history, or NEVER_RECORDED */
 };
 
@@ -59,6 +60,7 @@ struct run_client {
     uint64_t session;   /* 0: it uses none, and repeats no write that may be applied */
     uint64_t sequence;  /* of the next write; a write tried again keeps its own */
     struct run_op past; /* a PUT that was answered, with the sequence it had; sequence 0: none */
+    struct run_op late; /* like `past`, but of an earlier, dated session */
     uint64_t *known; /* by register: the number of the value last seen; borrowed from all->keys */
     int64_t list_mod[LISTS_MAX]; /* lists as last seen */
     char *list_text[LISTS_MAX];  /* malloc'd, "" when NULL */
