@@ -457,6 +457,9 @@ static int session_settings(struct grpc *g)
  * with. So the symbol is weak, and NULL if it is missing. */
 __attribute__((weak)) void nghttp2_option_set_glitch_rate_limit(nghttp2_option *option,
                                                                 uint64_t burst, uint64_t rate);
+/* This symbol is weak because only nghttp2 1.71 and later have it. */
+__attribute__((weak)) void nghttp2_option_set_max_outbound_queue_size(nghttp2_option *option,
+                                                                      size_t val);
 
 static int session_new(struct grpc *g)
 {
@@ -478,6 +481,11 @@ static int session_new(struct grpc *g)
     /* Each call that ends early leaves DATA in flight, which nghttp2 would count as suspicious. */
     if (nghttp2_option_set_glitch_rate_limit != NULL) {
         nghttp2_option_set_glitch_rate_limit(option, RATE_UNLIMITED, RATE_UNLIMITED);
+    }
+    /* Each answer queues a frame, and thousands are no flood. The queue is bounded anyway, because
+     * it counts toward the connection's memory. */
+    if (nghttp2_option_set_max_outbound_queue_size != NULL) {
+        nghttp2_option_set_max_outbound_queue_size(option, SIZE_MAX);
     }
     /* Go's clients send the endpoint as :authority as the user wrote it, "http://127.0.0.1:2379"
      * with a scheme too, which nghttp2 takes for a malformed request: grpc_server.c checks what we

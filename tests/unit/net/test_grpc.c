@@ -456,6 +456,34 @@ TEST(test_grpc_output_keeps_still_while_input_and_answers_come)
     blob_unref(big);
 }
 
+/* By default, nghttp2 1.71 takes more than 5,000 queued frames for a flood. */
+TEST(test_grpc_thousands_of_queued_answers_are_no_flood)
+{
+    enum { CALLS = 6000 };
+    static uint32_t calls[CALLS];
+    struct grpc_limits limits;
+    grpc_limits_init(&limits);
+    limits.streams_max = 2 * CALLS;
+    reconnect(&limits);
+    end_release(&client);
+    const struct grpc_callbacks callbacks = end_init(&client);
+    assert_int_equal(grpc_new_client(&callbacks, &limits, "localhost:2379", &client.g), OK);
+    run();
+    for (size_t i = 0; i < CALLS; i++) {
+        calls[i] = begin_call("/a");
+        send_text(calls[i], "x", true);
+        run();
+        buf_clear(&server.events);
+    }
+    for (size_t i = 0; i < CALLS; i++) {
+        reply_text(calls[i], "y", OK);
+    }
+    send_text(begin_call("/b"), "x", true); /* nghttp2 looks for a flood when input arrives. */
+    run();
+    assert_int_equal(grpc_calls(client.g), 1);
+    assert_int_equal(grpc_calls(server.g), 1);
+}
+
 /* ---- Limits */
 
 TEST(test_grpc_memory_follows_what_came_and_what_is_not_gone)
