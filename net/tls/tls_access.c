@@ -64,9 +64,8 @@ static bool is_listed(X509_CRL *list, const X509 *x)
     return false;
 }
 
-X509 *tls_first_revoked(const X509_STORE *store, const STACK_OF(X509) * shown)
+static X509 *first_listed(const STACK_OF(X509_OBJECT) * objects, const STACK_OF(X509) * shown)
 {
-    const STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(store);
     for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
         X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
         for (int k = 0; list != NULL && k < sk_X509_num(shown); k++) {
@@ -76,6 +75,19 @@ X509 *tls_first_revoked(const X509_STORE *store, const STACK_OF(X509) * shown)
         }
     }
     return NULL;
+}
+
+X509 *tls_first_revoked(X509_STORE *store, const STACK_OF(X509) * shown)
+{
+#if OPENSSL_VERSION_MAJOR < 4
+    return first_listed(X509_STORE_get0_objects(store), shown);
+#else
+    STACK_OF(X509_OBJECT) *objects = X509_STORE_get1_objects(store);
+    ASSERT(objects != NULL); /* Otherwise a revoked certificate would pass. */
+    X509 *revoked = first_listed(objects, shown);
+    sk_X509_OBJECT_pop_free(objects, X509_OBJECT_free);
+    return revoked;
+#endif
 }
 
 bool tls_covers_any(X509 *x, const char *hosts)

@@ -33,9 +33,12 @@ static bool is_reissued(const X509 *ca, STACK_OF(X509) * trusted)
     return false;
 }
 
-static bool has_expired(const X509 *x)
+bool tls_has_expired(const X509 *x)
 {
-    return X509_cmp_current_time(X509_get0_notAfter(x)) <= 0;
+    int days = 0;
+    int seconds = 0;
+    return ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(x)) != 1 ||
+           (days <= 0 && seconds <= 0);
 }
 
 /* Returns the longest-lived of these certificates that has signed `x`, or NULL. */
@@ -56,7 +59,7 @@ static X509 *issuer_among(const STACK_OF(X509) * all, X509 *x)
 static bool is_anchored(const STACK_OF(X509) * trusted, X509 *x)
 {
     const X509 *ca = issuer_among(trusted, x);
-    return ca != NULL && !has_expired(ca);
+    return ca != NULL && !tls_has_expired(ca);
 }
 
 /* A chain file may end with a cross-signed root that has expired, and that nobody needs. So the
@@ -70,7 +73,7 @@ void tls_dates_narrow(struct tls_context *c, SSL_CTX *shown)
     X509 *x = SSL_CTX_get0_certificate(shown);
     for (int depth = 0; x != NULL; depth++) {
         const bool anchored = is_anchored(trusted, x);
-        if (depth <= 1 || anchored || !has_expired(x)) {
+        if (depth <= 1 || anchored || !tls_has_expired(x)) {
             const struct tls_date begin = tls_date_of(X509_get0_notBefore(x));
             const struct tls_date end = tls_date_of(X509_get0_notAfter(x));
             c->begin = begin.s > c->begin.s ? begin : c->begin;
@@ -97,7 +100,7 @@ static bool has_signed_own(const X509 *ca, SSL_CTX *context)
     (void) SSL_CTX_get0_chain_certs(context, &chain); /* It never fails. */
     X509 *x = SSL_CTX_get0_certificate(context);
     for (int i = 0; x != NULL; x = sk_X509_value(chain, i++)) {
-        if ((i == 0 || !has_expired(x)) && X509_verify(x, X509_get0_pubkey(ca)) == 1) {
+        if ((i == 0 || !tls_has_expired(x)) && X509_verify(x, X509_get0_pubkey(ca)) == 1) {
             return true;
         }
     }
@@ -113,7 +116,7 @@ int64_t tls_trust_expiry_s(SSL_CTX *context, STACK_OF(X509) * trusted)
         const int64_t expiry_s = expiry_of(ca);
         last_s = expiry_s > last_s ? expiry_s : last_s;
         if (expiry_s < first_s && !is_reissued(ca, trusted) &&
-            (!has_expired(ca) || has_signed_own(ca, context))) {
+            (!tls_has_expired(ca) || has_signed_own(ca, context))) {
             first_s = expiry_s;
         }
     }

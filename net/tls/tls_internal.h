@@ -47,7 +47,7 @@ int tls_revocations_add(struct x509_store_st *store, const char *path, const str
                         struct buf *error) MUST_USE;
 
 /* Returns a certificate of `shown` that one of the store's lists revokes, or NULL. */
-struct x509_st *tls_first_revoked(const struct x509_store_st *store,
+struct x509_st *tls_first_revoked(struct x509_store_st *store,
                                   const struct stack_st_X509 *shown);
 
 /* Whether the certificate is for one of these hosts, or has one of these common names. The lists
@@ -86,6 +86,9 @@ int tls_choose_protocol(struct ssl_st *ssl, const uint8_t **ret_name, uint8_t *r
                         const uint8_t *offered, unsigned size, void *ctx);
 
 /* ---- tls_expiry.c */
+
+/* An invalid date counts as expired. */
+bool tls_has_expired(const struct x509_st *x);
 
 /* Whether two certificates have the same subject and key. */
 bool tls_same_authority(const struct x509_st *a, const struct x509_st *b);

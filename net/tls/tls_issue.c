@@ -82,8 +82,13 @@ static void extend(X509 *x, X509 *issuer, int nid, const char *value)
 
 static int name_set(X509 *x, const char *name, struct buf *error)
 {
-    if (X509_NAME_add_entry_by_NID(X509_get_subject_name(x), NID_commonName, MBSTRING_UTF8,
-                                   (const uint8_t *) name, -1, -1, 0) != 1) {
+    X509_NAME *subject = X509_NAME_new();
+    ASSERT(subject != NULL);
+    const bool good = X509_NAME_add_entry_by_NID(subject, NID_commonName, MBSTRING_UTF8,
+                                                 (const uint8_t *) name, -1, -1, 0) == 1 &&
+                      X509_set_subject_name(x, subject) == 1;
+    X509_NAME_free(subject);
+    if (!good) {
         return tls_fail(error, "the name '%.80s' is not 1 to 64 characters of UTF-8", name);
     }
     return OK;
@@ -210,7 +215,7 @@ int tls_issue(const struct tls_files *authority, const struct tls_order *order,
     }
     if (X509_check_private_key(issuer, key) != 1) {
         err = tls_fail(error, "%s is not the key of %s", authority->key, authority->cert);
-    } else if (X509_cmp_current_time(X509_get0_notAfter(issuer)) <= 0) {
+    } else if (tls_has_expired(issuer)) {
         err = tls_fail(error, "the CA %s has expired; create a new one in another directory",
                        authority->cert);
     } else if (order->name != NULL) {

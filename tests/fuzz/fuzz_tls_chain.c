@@ -26,18 +26,21 @@ static bool has(uint8_t kind, unsigned bits)
     return (kind & bits) == bits;
 }
 
-static void name_set(X509_NAME *name, bool second)
+static void name_set(X509 *x, int (*set)(X509 *, const X509_NAME *), bool second)
 {
     const uint8_t *text = (const uint8_t *) (second ? "b" : "a");
+    X509_NAME *name = X509_NAME_new();
     ASSERT(X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, text, -1, -1, 0) == 1);
+    ASSERT(set(x, name) == 1);
+    X509_NAME_free(name);
 }
 
 static X509 *certificate_new(uint8_t kind, size_t serial)
 {
     X509 *x = X509_new();
     BASIC_CONSTRAINTS constraints = {.ca = has(kind, NOT_CA) ? 0 : 0xff};
-    name_set(X509_get_subject_name(x), has(kind, NAME));
-    name_set(X509_get_issuer_name(x), has(kind, ISSUER_NAME));
+    name_set(x, X509_set_subject_name, has(kind, NAME));
+    name_set(x, X509_set_issuer_name, has(kind, ISSUER_NAME));
     const char *end = has(kind, EXPIRED) ? "700102000000Z" : "99991231235959Z";
     const bool good = X509_set_version(x, X509_VERSION_3) == 1 &&
                       ASN1_INTEGER_set(X509_get_serialNumber(x), (long) serial + 1) == 1 &&

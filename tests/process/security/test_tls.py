@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from certificates import wait_for_expiry
 from console import console, localized
 from slow_machine import scaled, within
 from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, SYNOD, UNREACHABLE, Cluster, synod, wait_for
@@ -120,6 +121,7 @@ def test_real_clients_are_served():
 def test_each_mistake_gets_one_line_at_both_ends():
     with Secure() as c:
         c.cert("--user", "old", "--days", 0)
+        wait_for_expiry()
         c.cert("--user", "root", dir="other")
         c.up("--listen-client", f"0.0.0.0:{c.node.client_port}")
         mistakes = [
@@ -307,6 +309,7 @@ def test_start_and_check_find_bad_files():
         c.node.stop()
         said(synod("serve", "--data-dir", c.node.data_dir), LOCAL, "has served its clients with TLS")
         c.cert("--node", "n1", "--hosts", "db1", "--days", 0)
+        wait_for_expiry()
         said(synod(*check), LOCAL, "expired at")
         c.node.start()  # its vote counts all the same
         c.node.says("clients will refuse live/node-n1.crt")

@@ -3,8 +3,9 @@
 import http.client
 import ssl
 import subprocess
+import time
 
-from synod_cluster import PATIENCE
+from synod_cluster import PATIENCE, wait_for
 
 CA = "basicConstraints=critical,CA:true\n"
 LEAF = "subjectAltName=IP:127.0.0.1,DNS:a.test\n"
@@ -82,8 +83,16 @@ CERTIFICATES += [
 EARLY = "[early]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\npolicy=any\n[any]\nCN=supplied\n"
 
 
+def wait_for_expiry():
+    """For OpenSSL 4, a certificate of zero days is valid during the second in which it was made."""
+    end = int(time.time()) + 1.1
+    wait_for(lambda: time.time() > end, "the next second")
+
+
 def openssl(folder, words):
     subprocess.run(["openssl", *words.split()], cwd=folder, check=True, capture_output=True)
+    if "-days 0" in words:
+        wait_for_expiry()
 
 
 def issue_all(folder, certificates=CERTIFICATES):

@@ -19,13 +19,15 @@ static struct buf plain;
 static X509 *certificate_new(const struct bytes *names, size_t count)
 {
     X509 *x = X509_new();
-    X509_NAME *subject = X509_get_subject_name(x);
+    X509_NAME *subject = X509_NAME_new();
     X509_NAME_add_entry_by_txt(subject, "O", MBSTRING_ASC, (const uint8_t *) "test", -1, -1, 0);
     for (size_t i = 0; i < count; i++) {
         X509_NAME_add_entry_by_NID(subject, NID_commonName, V_ASN1_UTF8STRING, names[i].data,
                                    (int) names[i].size, -1, 0);
     }
+    X509_set_subject_name(x, subject);
     X509_set_issuer_name(x, subject);
+    X509_NAME_free(subject);
     ASN1_TIME_set_string(X509_getm_notBefore(x), "19700101000000Z");
     ASN1_TIME_set_string(X509_getm_notAfter(x), "99991231235959Z");
     X509_set_pubkey(x, key);
@@ -39,7 +41,7 @@ static void pem_take(BIO *bio, struct buf *text)
     size_t size = (size_t) BIO_get_mem_data(bio, &data);
     buf_init(text, SIZE_MAX);
     assert_ok(buf_append(text, data, size));
-    BIO_reset(bio);
+    (void) BIO_reset(bio);
 }
 
 static int close_both(void **state)
