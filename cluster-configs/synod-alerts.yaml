@@ -12,7 +12,7 @@ groups:
           summary: "{{ $labels.instance }} is not responding"
           runbook: docs/guide/operations.md
       - alert: SynodNoQuorum
-        expr: etcd_server_has_leader == 0
+        expr: etcd_server_has_leader{job=~".*synod.*"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -26,7 +26,7 @@ groups:
           summary: "{{ $labels.instance }} has an alarm; run 'synod alarm list'"
           runbook: docs/guide/space.md#when-puts-are-refused
       - alert: SynodQuotaAlmostFull
-        expr: etcd_mvcc_db_total_size_in_use_in_bytes > 0.8 * etcd_server_quota_backend_bytes
+        expr: etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*synod.*"} > 0.8 * etcd_server_quota_backend_bytes
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -4,9 +4,10 @@ import re
 import subprocess
 import time
 import urllib.request
+from pathlib import Path
 
 from raw_grpc import Caller, put_request
-from synod_cluster import OK, STEADY, SYNOD, Cluster, wait_for
+from synod_cluster import OK, ROOT, STEADY, SYNOD, Cluster, wait_for
 
 CALL = "grpc_method grpc_service grpc_type"
 # All that contrib/mixin of etcd 3.7 uses, with the type and the labels that etcd gives it.
@@ -134,6 +135,11 @@ def test_a_full_quota_shows_as_etcds_alert_expects():
         c.put("k", "v" * 2**20)  # its files are compressed, and smaller
         m = wait_for(lambda: (m := Scrape(c[1]))("synod_alarms", type="NOSPACE") and m, "the alarm")
         assert m("etcd_mvcc_db_total_size_in_bytes") > m("etcd_server_quota_backend_bytes") == 2**20
+
+
+def test_no_alert_fires_for_a_real_etcd_in_the_same_prometheus():
+    rules = re.findall(r"expr: (.*)", Path(ROOT, "cluster-configs/synod-alerts.yaml").read_text())
+    assert rules and [rule for rule in rules if not re.search(r'\bsynod_|\{job=~"\.\*synod\.\*"\}', rule)] == []
 
 
 def test_figures_follow_peers():
