@@ -87,7 +87,7 @@ void server_take_options(struct server *s);
 /* server_notify.c and server_reload.c last as long as the process, and do not keep the loop
  * running. After a stop, the loop must run once more. A socket that fails gets a warning. */
 void server_notify_start(struct server *s);
-void server_notify_stop(struct server *s);
+void server_notify_stop(struct server *s, int err);
 void server_notify(struct server *s);         /* tells at once what has changed */
 void server_notify_opening(struct server *s); /* the loop will stand still for a while */
 MUST_USE int server_reload_start(struct server *s, struct error *error); /* Errors: ERR_IO */

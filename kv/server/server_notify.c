@@ -182,9 +182,14 @@ static void on_closed(uv_handle_t *handle)
     free(container_of((uv_timer_t *) handle, struct server_notify, timer));
 }
 
-void server_notify_stop(struct server *s)
+void server_notify_stop(struct server *s, int err)
 {
     struct server_notify *n = s->process->notify;
+    /* A removed node exits with 0. Before READY=1, systemd would call that a failure, and restart
+     * the node. */
+    if (n != NULL && err == OK && n->phase == PHASE_STARTING && !s->process->signalled) {
+        (void) say(s, "READY=1\n"); /* If it is lost, the next start exits with 5. */
+    }
     if (n != NULL) {
         (void) say(s, "STOPPING=1\n"
                       "STATUS=exited; the last lines of its log say why\n"); /* or not */
