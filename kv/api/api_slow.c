@@ -10,6 +10,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text/escape.h"
 #include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
 #include "proto/pb.h"
@@ -68,12 +69,10 @@ static void write_key(const struct api_request_note *n, char *to)
     if (n->key_size == 0) {
         return;
     }
-    to += sprintf(to, " key=\"");
-    for (size_t i = 0; i < u64_min(n->key_size, sizeof n->key); i++) {
-        uint8_t c = n->key[i];
-        to += sprintf(to, c <= ' ' || c > '~' || c == '"' || c == '\\' ? "\\x%02x" : "%c", c);
-    }
-    (void) sprintf(to, n->key_size > sizeof n->key ? "\"..." : "\"");
+    char key[ESCAPED_SIZE(sizeof n->key)];
+    const struct bytes kept = bytes_of(n->key, u64_min(n->key_size, sizeof n->key));
+    (void) sprintf(to, " key=\"%s\"%s", escape_bytes(key, kept, " \""),
+                   kept.size < n->key_size ? "..." : "");
 }
 
 /*

@@ -8,6 +8,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/text/escape.h"
 #include "base/text/text.h"
 #include "kv/state/mvcc/mvcc.h"
 #include "kv/state/rows.h"
@@ -28,8 +29,8 @@ static void add_key(struct buf *name, struct bytes key)
     size_t i = 0;
     text_add(name, "the key \"");
     for (; i < key.size && name->size + sizeof "\\x00\"..." < NAME_SIZE_MAX; i++) {
-        const uint8_t c = key.data[i];
-        text_add(name, c >= ' ' && c <= '~' && c != '"' && c != '\\' ? "%c" : "\\x%02x", c);
+        char one[ESCAPED_SIZE(1)];
+        text_add(name, "%s", escape_bytes(one, bytes_of(key.data + i, 1), "\""));
     }
     text_add(name, i < key.size ? "\"..." : "\"");
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text/escape.h"
 #include "base/text/json.h"
 #include "base/text/text.h"
 #include "proto/configuration.pb-c.h"
@@ -16,11 +17,11 @@
 
 enum { NAME_BYTES_MAX = 64, DELAYED_PERCENT_MIN = 20, WORK_PERCENT_MIN = 10 };
 
-/* Whether the text begins with a C1 control, or with a character that turns or breaks the line. */
+/* Whether the text begins with a control character, or with one that turns or breaks the line. */
 static bool begins_with_control(struct bytes text)
 {
     const uint8_t *c = text.data;
-    return (text.size >= 2 && c[0] == 0xc2 && c[1] < 0xa0) ||
+    return c[0] < ' ' || c[0] == 0x7f || (text.size >= 2 && c[0] == 0xc2 && c[1] < 0xa0) ||
            (text.size >= 2 && c[0] == 0xe2 && (c[1] == 0x80 || c[1] == 0x81));
 }
 
@@ -31,17 +32,13 @@ const char *why_client_name(const Api__ClientLoad *client, struct arena *arena)
     }
     const struct bytes name =
         bytes_of(client->name.data, u64_min(client->name.len, NAME_BYTES_MAX));
-    bool ascii = !json_is_utf8(name);
+    bool plain = json_is_utf8(name);
     for (size_t i = 0; i < name.size; i++) {
-        ascii = ascii || begins_with_control(bytes_after(name, i));
+        plain = plain && name.data[i] != '\\' && !begins_with_control(bytes_after(name, i));
     }
-    char text[4 * NAME_BYTES_MAX + 1] = "";
-    for (size_t i = 0, used = 0; i < name.size; i++) {
-        const uint8_t c = name.data[i];
-        const bool plain = c >= ' ' && c != 0x7f && c != '\\' && (c < 0x80 || !ascii);
-        used += (size_t) snprintf(text + used, sizeof text - used, plain ? "%c" : "\\x%02x", c);
-    }
-    return text_in(arena, "%s%s", client->user ? "user " : "", text);
+    char text[ESCAPED_SIZE(NAME_BYTES_MAX)];
+    const struct bytes shown = plain ? name : bytes_str(escape_bytes(text, name, ""));
+    return text_in(arena, "%s%.*s", client->user ? "user " : "", (int) shown.size, shown.data);
 }
 
 static const char *login_advice(const Api__ClientLoad *client)

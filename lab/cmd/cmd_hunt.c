@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "base/mem.h"
 #include "lab/cmd/cmd.h"
@@ -100,7 +101,8 @@ static int run_break(const struct cmd_args *args, struct buf *error)
     char self[PATH_SIZE];
     char here[PATH_SIZE];
     char script[PATH_SIZE];
-    if ((realpath("/proc/self/exe", self) == NULL || !find_script(self, script)) &&
+    size_t size = sizeof self;
+    if ((uv_exepath(self, &size) != 0 || !find_script(self, script)) &&
         (realpath("Makefile", here) == NULL || !find_script(here, script))) {
         return cmd_wrong(error, "break needs Synod's source to compile a modified copy; in the "
                                 "source tree, run: make && build/synod-sim break");

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "base/mem.h"
 #include "base/text/suggest.h"
@@ -33,9 +34,8 @@ static const char *const places[] = {
 /* The folder of this program; "." when the system does not say. */
 static void program_folder(char folder[PATH_TEXT_MAX])
 {
-    ssize_t size = readlink("/proc/self/exe", folder, PATH_TEXT_MAX - 1);
-    folder[size < 0 ? 0 : size] = '\0';
-    char *slash = strrchr(folder, '/');
+    size_t size = PATH_TEXT_MAX;
+    char *slash = uv_exepath(folder, &size) == 0 ? strrchr(folder, '/') : NULL;
     if (slash == NULL) {
         (void) strcpy(folder, ".");
     } else {

@@ -18,6 +18,7 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -264,8 +265,10 @@ int process_find(const char *name, char ret_path[PROCESS_PATH_MAX], struct buf *
 {
     char self[PROCESS_PATH_MAX];
     char path[PROCESS_PATH_MAX + 256];
-    ssize_t size = readlink("/proc/self/exe", self, sizeof self - 1);
-    self[size < 0 ? 0 : size] = '\0';
+    size_t size = sizeof self;
+    if (uv_exepath(self, &size) != 0) {
+        self[0] = '\0';
+    }
     /* build/synod-compare, build/release/tests/real/test_process: all that lies between the
      * program and build/; a program in build/ has its libraries in build/release/, one in
      * PREFIX/bin in PREFIX/lib/synod. */

@@ -3,11 +3,11 @@
  */
 #include "lab/real/evidence/timeline.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text/escape.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
@@ -50,11 +50,10 @@ void timeline_add(struct timeline *t, struct timeline_entry entry)
 
 static void write_quoted(struct bytes text, FILE *out)
 {
-    (void) fputc('"', out);
-    for (size_t i = 0; i < u64_min(text.size, SHOWN_MAX); i++) {
-        (void) fprintf(out, isprint(text.data[i]) ? "%c" : "\\x%02x", text.data[i]);
-    }
-    (void) fputs(text.size > SHOWN_MAX ? "\"..." : "\"", out);
+    char shown[ESCAPED_SIZE(SHOWN_MAX)];
+    const struct bytes kept = bytes_of(text.data, u64_min(text.size, SHOWN_MAX));
+    (void) fprintf(out, "\"%s\"%s", escape_bytes(shown, kept, ""),
+                   kept.size < text.size ? "..." : "");
 }
 
 static void write_message(const ProtobufCMessage *message, FILE *out);
