@@ -110,12 +110,14 @@ static int scalar_read(struct reading *r, const yaml_node_t *node, const char *w
 }
 
 /* Whether `node` is what YAML reads as nothing: "key:" without a value. */
-static bool is_null(const yaml_node_t *node)
+static bool is_null(const struct reading *r, const yaml_node_t *node)
 {
-    return node->type == YAML_SCALAR_NODE && node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
-           (node->data.scalar.length == 0 ||
-            strcmp((const char *) node->data.scalar.value, "~") == 0 ||
-            strcmp((const char *) node->data.scalar.value, "null") == 0);
+    if (node->type != YAML_SCALAR_NODE || node->data.scalar.style != YAML_PLAIN_SCALAR_STYLE) {
+        return false;
+    }
+    const char *text = (const char *) node->data.scalar.value;
+    return text[0] == '\0' || strcmp(text, "~") == 0 || strcmp(text, "null") == 0 ||
+           (r->foreign && (strcmp(text, "Null") == 0 || strcmp(text, "NULL") == 0));
 }
 
 static bool text_equal(const char *a, const char *b)
@@ -180,7 +182,8 @@ static int merge_push(struct reading *r, const yaml_node_t *value)
 }
 
 /* Adds the pairs of one mapping, unless one from `first` on has the name already. A name that the
- * mapping itself has twice is kept, for item_add to refuse. Errors: ERR_INVALID. */
+ * mapping itself has twice is kept, for item_add to refuse. In a foreign file, the last one counts,
+ * as in etcd. Errors: ERR_INVALID. */
 static int pairs_add(struct reading *r, const yaml_node_t *mapping, uint32_t first)
 {
     uint32_t end = r->pairs_count;
@@ -195,12 +198,15 @@ static int pairs_add(struct reading *r, const yaml_node_t *mapping, uint32_t fir
         if (merge && merge_push(r, pair.value) != OK) {
             return ERR_INVALID;
         }
+        const uint32_t searched = r->foreign ? r->pairs_count : end;
         uint32_t i = first;
-        while (i < end && strncmp(r->pairs[i].name, pair.name, CONFIG_WORD_MAX) != 0) {
+        while (i < searched && strncmp(r->pairs[i].name, pair.name, CONFIG_WORD_MAX) != 0) {
             i++;
         }
-        if (!merge && i == end) {
+        if (!merge && i == searched) {
             r->pairs[r->pairs_count++] = pair;
+        } else if (!merge && i >= end) {
+            r->pairs[i] = pair;
         }
     }
     return OK;
@@ -241,7 +247,7 @@ static int value_read(struct reading *r, struct config_item item, const yaml_nod
     for (size_t i = 0; tag != NULL && i < ARRAY_SIZE(harmless); i++) {
         tag = strcmp(tag, harmless[i]) == 0 ? NULL : tag;
     }
-    if (is_null(value) && config_needs_value(&item)) {
+    if (is_null(r, value) && config_needs_value(&item)) {
         return item.field != NULL
                    ? config_fail(r->source, item.line, "%s has no value", item.field)
                    : config_fail(r->source, item.line,
@@ -250,7 +256,7 @@ static int value_read(struct reading *r, struct config_item item, const yaml_nod
     }
     item.kind = CONFIG_ITEM_VALUE;
     item.tag = tag == NULL ? NULL : text_in(r->arena, "%.*s", CONFIG_WORD_MAX, tag);
-    int rc = is_null(value)
+    int rc = is_null(r, value)
                  ? OK
                  : scalar_read(r, value, item.field == NULL ? item.key : item.field, &item.value);
     return rc == OK ? item_add(r, item) : rc;
@@ -290,7 +296,7 @@ static int joined_read(struct reading *r, struct config_item item, const yaml_no
     int rc = OK;
     item.kind = CONFIG_ITEM_VALUE;
     if (value->type != YAML_SEQUENCE_NODE) {
-        rc = is_null(value) ? OK : scalar_read(r, value, name, &item.value);
+        rc = is_null(r, value) ? OK : scalar_read(r, value, name, &item.value);
         return rc == OK ? item_add(r, item) : rc;
     }
     struct buf joined;
@@ -375,7 +381,7 @@ static int section_read(struct reading *r, struct config_item item, const struct
     item.kind = CONFIG_ITEM_SECTION;
     item.section = pair->name;
     int rc = item_add(r, item);
-    if (rc != OK || is_null(pair->value)) {
+    if (rc != OK || is_null(r, pair->value)) {
         return rc; /* everything in it may be commented out */
     }
     if (pair->value->type != YAML_MAPPING_NODE) {
@@ -423,6 +429,28 @@ static int root_read(struct reading *r, const yaml_node_t *root)
 
 /* ---- The text ---- */
 
+/* Returns the offset of a mark of libyaml, which counts characters. */
+static size_t offset_of(struct bytes text, yaml_mark_t mark)
+{
+    size_t offset = 0;
+    uint32_t code_point;
+    for (size_t i = 0; i < mark.index; i++) {
+        offset += unicode_get(bytes_after(text, offset), &code_point);
+    }
+    return offset;
+}
+
+/* YAML takes *.example.com for an alias, and [::1]:2379 for a list. */
+static const char *quote_advice(struct bytes text, size_t offset)
+{
+    while (offset-- > 0 && text.data[offset] != '\n' && text.data[offset] != '\r') {
+        if (text.data[offset] == '*' || text.data[offset] == '[') {
+            return "; if a name or address begins with * or [, put it in quotes";
+        }
+    }
+    return "";
+}
+
 static int syntax_fail(const struct config_source *s, const yaml_parser_t *parser,
                        struct bytes text)
 {
@@ -433,19 +461,24 @@ static int syntax_fail(const struct config_source *s, const yaml_parser_t *parse
     }
     uint32_t line = (uint32_t) parser->problem_mark.line + 1;
     uint32_t begin = (uint32_t) parser->context_mark.line + 1;
-    if (strstr(problem, "cannot start any token") != NULL) {
-        char found = (char) parser->buffer.pointer[0]; /* the scanner has stopped before it */
+    const size_t offset = offset_of(text, parser->problem_mark);
+    if (strstr(problem, "cannot start any token") != NULL && offset < text.size) {
+        char found = (char) text.data[offset];
         return found == '\t' ? config_fail(s, line, "found a tab; indent with spaces")
                              : config_fail(s, line,
                                            "nothing in YAML begins with %c; remove it, or "
                                            "put the value in quotes",
                                            found);
     }
-    if (parser->context != NULL && begin < line) { /* an open quote or bracket shows only later */
-        return config_fail(s, line, "%s %s that starts in line %u", problem, parser->context,
-                           begin);
+    if (parser->context != NULL && parser->error == YAML_COMPOSER_ERROR) { /* a repeated anchor */
+        return config_fail(s, line, "%s in line %u, %s here", parser->context, begin, problem);
     }
-    return config_fail(s, line, "%s", problem);
+    const char *advice = quote_advice(text, offset);
+    if (parser->context != NULL) { /* an open quote or bracket shows only later */
+        return config_fail(s, line, "%s %s that starts in line %u%s", problem, parser->context,
+                           begin, advice);
+    }
+    return config_fail(s, line, "%s%s", problem, advice);
 }
 
 static void parser_open(yaml_parser_t *parser, struct bytes text)
@@ -499,6 +532,10 @@ static int text_read(struct reading r, struct bytes text, const struct config_it
                      uint32_t *ret_count)
 {
     const struct config_source *s = r.source;
+    if (unicode_is_wide(text)) { /* libyaml refuses the other encodings, and names the line. */
+        return config_fail(s, 0, UNICODE_MALFORMED);
+    }
+    text = unicode_skip_bom(text);
     int rc = tokens_check(s, text);
     if (rc != OK) {
         return rc;
@@ -515,7 +552,7 @@ static int text_read(struct reading r, struct bytes text, const struct config_it
         }
         const yaml_node_t *root = yaml_document_get_root_node(&document);
         more = root != NULL;
-        rc = more && !is_null(root) ? root_read(&r, root) : OK;
+        rc = more && !is_null(&r, root) ? root_read(&r, root) : OK;
         yaml_document_delete(&document);
     }
     yaml_parser_delete(&parser);

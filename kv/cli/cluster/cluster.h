@@ -58,6 +58,8 @@ struct cluster {
     bool switches;         /* An existing cluster is switched to that engine. */
     bool supervises;       /* cluster_start will wait for Ctrl-C. */
     bool tls;              /* --tls */
+    bool stops;            /* The command only stops the nodes, so cluster.yaml may be invalid. */
+    bool invalid;          /* cluster.yaml is invalid, and `config` has only the defaults. */
     const char *certs;     /* DIR/certs if it counts, else NULL */
     bool changed;          /* a node knows a later configuration than the first */
     uint32_t elsewhere;    /* how many members have joined with their data outside DIR */

@@ -119,6 +119,9 @@ const char *cluster_last_log(const struct cluster *c, const char *name)
 static bool has_joined(const struct cluster *c, const char *name)
 {
     struct node_card card;
+    if (c->invalid) { /* Each node that `cluster up` has started has a log beside its data. */
+        return access(cluster_path(c, name, ".log"), F_OK) == 0;
+    }
     for (uint32_t i = 0; i < c->config->cluster.members_count; i++) {
         if (strcmp(c->config->cluster.members[i].name, name) == 0) {
             return false;

@@ -80,6 +80,12 @@ int cluster_load(struct cluster *c)
         return CLI_LOCAL;
     }
     int err = config_load(cluster_path(c, "cluster", ".yaml"), &c->config, &cli->error);
+    if (err == ERR_INVALID && c->stops && !is_prepared(c)) {
+        cli_note("warning: %.*s", (int) cli->error.size, (const char *) cli->error.data);
+        cli_note("so only the nodes that have a NAME.log in %s are stopped", c->dir);
+        c->invalid = true;
+        err = config_load_joined(NULL, &c->config, &cli->error);
+    }
     if (err != OK && err != ERR_NOT_FOUND && !is_prepared(c)) {
         return cli_fail_error(cli, CLI_LOCAL);
     }

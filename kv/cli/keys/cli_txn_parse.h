@@ -11,8 +11,8 @@
  *
  * Words are bare, 'literal' or "with \n \t \\ \" \x00 \u00e9". Flags of operations: --prev-kv (put,
  * del), --lease=ID (put), --prefix, --from-key (get, del), --range, --all (del), --limit=N,
- * --rev=N, --keys-only, --count-only (get). A space may stand for the '='. The text may have a BOM,
- * be in UTF-16, and end its lines with CR LF or CR. A line that starts with # is a comment.
+ * --rev=N, --keys-only, --count-only (get). A space may stand for the '='. The text is UTF-8, and
+ * may have a BOM and end its lines with CR LF or CR. A line that starts with # is a comment.
  */
 #ifndef SYNOD_KV_CLI_KEYS_CLI_TXN_PARSE_H
 #define SYNOD_KV_CLI_KEYS_CLI_TXN_PARSE_H

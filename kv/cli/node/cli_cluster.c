@@ -531,10 +531,10 @@ static const struct cli_flag down_flags[] = {CLUSTER_FLAG_DIR};
 
 static int run_down(struct cli *cli, const struct cli_args *args)
 {
-    struct cluster c = {.cli = cli};
+    struct cluster c = {.cli = cli, .stops = true};
     int code = cluster_open(&c, &args->values[0]);
     code = code != CLI_OK ? code : cluster_stop(&c);
-    if (code == CLI_OK) {
+    if (code == CLI_OK && !c.invalid) {
         (void) cluster_read_members(&c); /* The warning below covers those that it skips. */
     }
     if (code == CLI_OK && targets_may_miss_member(&c)) {

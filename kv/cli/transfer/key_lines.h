@@ -4,8 +4,8 @@
  *     {"key":"greeting","value":"hello"}
  *     {"key_base64":"/w==","value_base64":"gA==","lease":"1f6c0a94d2e7b305"}
  *
- * The reader also takes objects that span or share lines, arrays of objects, a BOM, UTF-16, and the
- * line ends of any system.
+ * The reader also takes objects that span or share lines, arrays of objects, a BOM, and the line
+ * ends of any system.
  */
 #ifndef SYNOD_KV_CLI_TRANSFER_KEY_LINES_H
 #define SYNOD_KV_CLI_TRANSFER_KEY_LINES_H

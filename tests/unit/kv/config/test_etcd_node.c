@@ -223,6 +223,21 @@ TEST(test_etcd_node_token_and_password_flags_become_settings)
     assert_true(noted("its own signed tokens") && noted("so the cost is 10"));
 }
 
+TEST(test_etcd_node_file_may_repeat_a_key_say_null_and_have_octal_numbers)
+{
+    assert_accepted(translate_file("max-txn-ops: 200\nauth-token-ttl: 010\nmax-txn-ops: 300\n"
+                                   "bcrypt-cost: 5\nbcrypt-cost: Null\ncors: NULL\n"
+                                   "client-transport-security: {cert-file: c}\n"
+                                   "client-transport-security: {}",
+                                   "--config-file="));
+    assert_int_equal(config->limits.txn_ops_max, 300);
+    assert_int_equal(config->auth.token_ttl_ms, 8000);
+    assert_int_equal(config->auth.bcrypt_cost, 10);
+    assert_int_equal(input.notes_count, 0);
+    assert_accepted(translate("--auth-token-ttl 010"));
+    assert_int_equal(config->auth.token_ttl_ms, 8000);
+}
+
 TEST(test_etcd_node_bad_file_is_refused_with_its_line)
 {
     static const char *const cases[][2] = {
