@@ -240,19 +240,18 @@ static int check_exposure(const struct server *s, struct error *error)
     const bool noted = node_dir_has(s->dir.path, NODE_USERS_FILE);
     const bool known = replica != NULL && !replica_may_lack_auth(replica);
     const bool users = known ? auth_enabled(replica_state(replica)) : noted;
+    /* The file goes before any refusal, or it would open a refused node that loses its state. */
+    int err = noted && !users ? node_dir_delete(s->dir.path, NODE_USERS_FILE, error) : OK;
     bool needed = false;
-    for (const struct client_address *a = list->at; a < list->at + list->count; a++) {
-        const struct address_text name = client_address_text(a);
-        int err = exposure_check(s->options, a->exposure, name.text, users, error);
-        if (err != OK) {
-            return err;
-        }
+    for (uint32_t i = 0; err == OK && i < list->count; i++) {
+        const struct client_address *a = &list->at[i];
+        err = exposure_check(s->options, a->exposure, client_address_text(a).text, users, error);
         needed = needed || a->exposure == EXPOSURE_NEEDS_USERS;
     }
-    if (needed && !noted) {
-        return node_dir_write(s->dir.path, NODE_USERS_FILE, bytes_str("Users are on.\n"), error);
+    if (err == OK && needed && !noted) {
+        err = node_dir_write(s->dir.path, NODE_USERS_FILE, bytes_str("Users are on.\n"), error);
     }
-    return noted && !users ? node_dir_delete(s->dir.path, NODE_USERS_FILE, error) : OK;
+    return err;
 }
 
 static int find_all(struct server *s, const struct member_attributes *self, struct error *error)

@@ -135,6 +135,9 @@ def test_tls_with_users_on_starts_and_heals_but_not_once_they_are_off():
         assert c[1].stop() == OK
         assert "users" in c.check(LOCAL, "--data-dir", c[1].data_dir)
         assert "users" in c.refuses()
+        shutil.rmtree(Path(c[1].data_dir, "state"))
+        assert "users" in c.check(LOCAL, "--data-dir", c[1].data_dir)
+        assert "users" in c.refuses("--no-init")
 
 
 def test_a_refused_joiner_keeps_its_token_and_is_checked_at_its_own_address():
