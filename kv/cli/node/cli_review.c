@@ -49,8 +49,8 @@ static int review_files(struct review *r, const struct config_member *m,
         *(peers ? &expiry.peer_ca_s : &expiry.ca_s) = tls_context_ca_expiry_s(context);
         review_expiry(r, m->name, &expiry);
     }
-    /* Clients may use another address, and a file without members names none. */
-    if (err == OK && !r->config->alone && !tls_context_covers(context, host)) {
+    /* Clients may use another address, and the file names only those of the members it lists. */
+    if (err == OK && !r->config->alone && m->id != 0 && !tls_context_covers(context, host)) {
         findings_add(&r->findings, peers ? FINDING_PROBLEM : FINDING_WARNING, m->name,
                      "%s is not valid for %s, its %s address; add it (--hosts in 'synod help "
                      "cert')",
@@ -96,7 +96,7 @@ int review_tls(struct review *r, const struct config_member *m, const struct ser
     buf_clear(&cli->error);
     int err = review_files(r, m, o, false);
     err = err != OK ? err : review_files(r, m, o, true);
-    if (err == OK && peer_trust_uses_client_ca(o)) {
+    if (err == OK && m->id != 0 && peer_trust_uses_client_ca(o)) {
         err = review_newcomers(r, m, o);
     }
     const char *hint = "; --node NAME checks only one node, and --tls-dir DIR reads other files";

@@ -92,9 +92,7 @@ static int check(struct cli *cli, const struct cli_args *args, struct serve *s)
         config_apply_reloaded(c, o);
         serve_map_tls(cli, c, args, o);
         code = code != CLI_OK ? code : serve_access_predict(cli, s, all ? &r.needs_users : NULL);
-        if (code == CLI_OK && c->self->id != 0) { /* else the file lacks the member's addresses */
-            code = review_tls(&r, c->self, o);
-        }
+        code = code != CLI_OK ? code : review_tls(&r, c->self, o);
     }
     return code != CLI_OK ? code : review_run(&r, &o->tls);
 }

@@ -152,6 +152,10 @@ def test_a_refused_joiner_keeps_its_token_and_is_checked_at_its_own_address():
             finally:
                 joiner.terminate()
         assert "10.9.0.1:2 has no TLS" in c.check(LOCAL, "--data-dir=joiner")
+        assert c[1].stop() == OK
+        assert "node-n2.crt" in c.check(LOCAL, "--data-dir=joiner", "--tls-dir=certs")
+        c.run("cert", "--node=n2", "--hosts=10.9.0.1")
+        c.check(OK, "--data-dir=joiner", "--tls-dir=certs")
 
 
 def test_a_local_cluster_remembers_the_choice_and_a_restart_checks_first(sh):
