@@ -20,22 +20,8 @@ EMBED_chart_licence := $(if $(EMBED_chart_library),$(wildcard $(CHART_JS_LICENCE
 EMBED_properties_page := docs/internals/properties.md
 
 # Engines of one's own (docs/learn/own-engine.md). Nothing calls them, so a program names their objects.
-OWN_SRC := $(sort $(wildcard lab/engines/*.c)) $(addprefix build/,$(wildcard tests/engines/*.c))
+OWN_SRC := $(sort $(wildcard lab/engines/*.c))
 OWN_OBJ := $(OWN_SRC:%.c=$(OBJ)/%.o)
-
-# An engine that was written for release 1.0.0 is in tests/engines, and has that release's includes.
-build/tests/engines/%.c: tests/engines/%.c
-	@mkdir -p $(@D)
-	@sed -E -e '1i#line 1 "$<"' -e 's,"tests/support/,"lab/support/,' \
-	  -e 's,"consensus/(acceptor|learner|accept_queue)\.h,"consensus/roles/\1.h,' $< > $@
-
-# A copy of the template of release 1.8.0 must keep working. It joins the programs of the broken copies.
-OLD_COPY_PROGRAMS := $(OUT)/broken/synod-sim $(OUT)/broken/tests/contract/test_engine_contract
-$(OLD_COPY_PROGRAMS): $(OBJ)/$(OUT)/broken/old-copy.o
-$(OUT)/broken/old-copy.c: tests/releases/template-1.8.0.txt
-	@mkdir -p $(@D)
-	@cp $< $@
--include $(OBJ)/$(OUT)/broken/old-copy.d
 
 SRC_lab := $(filter-out %_wasm.c $(LEFT_OUT) $(SHIM_SRC) $(OWN_SRC),$(call below,lab,*.c))
 OBJ_lab := $(SRC_lab:%.c=$(OBJ)/%.o)

@@ -20,12 +20,10 @@ enum { PATH_TEXT_MAX = 4096 };
 
 static const char ending[] = ".fault";
 
-/* Where the scripts may be. The first PLACES_HERE are seen from the current directory, and the
- * others from the program's folder. */
-enum { PLACES_HERE = 2 };
+/* Where the scripts may be. The first is seen from the current directory, and the others from the
+ * program's folder. */
 static const char *const places[] = {
     "lab/faults",
-    "tests/fault",          /* the name that release 1.0.0 looked for */
     "../lab/faults",        /* build/ */
     "../../lab/faults",     /* build/asan/ */
     "../share/synod/fault", /* PREFIX/bin */
@@ -52,7 +50,7 @@ static void find_library(bool with_subfolders, glob_t *ret_files, struct buf *lo
     buf_init(looked, 8 * PATH_TEXT_MAX);
     *ret_files = (glob_t){0};
     for (uint32_t i = 0; i < ARRAY_SIZE(places) && ret_files->gl_pathc == 0; i++) {
-        bool here = i < PLACES_HERE;
+        bool here = i == 0;
         char place[2 * PATH_TEXT_MAX], pattern[2 * PATH_TEXT_MAX + sizeof ending + 8];
         (void) snprintf(place, sizeof place, "%s%s%s", here ? "" : folder, here ? "" : "/",
                         places[i]);

@@ -28,18 +28,4 @@ bool own_engine_is(const struct engine_ops *ops);
 /* The engine of the server as which this one is judged and drawn: itself, or a Paxos. */
 uint8_t own_engine_kin(uint8_t id);
 
-/* Copies of the template up to release 1.8.0 call these functions, which take the flat message. A
- * new engine calls what they call (own_engine_compat.c). */
-struct acceptor;
-struct learner;
-struct reach;
-bool acceptor_message_valid(const struct engine *e, const struct message *m);
-void acceptor_on_prepare_slots(struct acceptor *a, struct engine *e, const struct message *m);
-void acceptor_on_accept(struct acceptor *a, struct engine *e, const struct message *m);
-void learner_note_commit(struct learner *n, const struct engine *e, const struct message *m);
-void learner_on_chosen(struct learner *n, struct engine *e, const struct message *m);
-void learner_on_learn(struct engine *e, const struct message *m);
-void learner_on_learn_reply(struct learner *n, struct engine *e, const struct message *m);
-void reach_note(struct reach *r, const struct engine *e, const struct message *m);
-
 #endif

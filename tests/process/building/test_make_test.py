@@ -43,10 +43,6 @@ def test_plan_for_an_empty_build_folder(name, built, tmp_path):
     assert set(re.findall(r"'  (?:LINK +\S*|AR +\S*|CC +tests/support)/(\S+)'", commands)) == set(built.split())
 
 
-def test_the_old_template_gets_the_programs_that_contain_it(tmp_path):
-    assert f"LINK  {tmp_path}/OUT/broken/synod-sim" in plan(tmp_path, "test", "T=test_old_template")
-
-
 def test_quick_suite_links_only_what_it_runs(tmp_path: Path) -> None:
     commands = plan(tmp_path, "test")
     tests = {Path(source).stem for source in sources_run_by(commands) if re.fullmatch(r"tests/.*\.c", source)}
