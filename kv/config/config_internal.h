@@ -62,10 +62,6 @@ void config_make_one_line(char *text);
 void config_warn(struct config *c, uint32_t line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* If the item is a setting that only 0.1.0 had, applies what is left of it, warns, and returns
- * true. */
-bool config_take_retired(struct config *c, const struct config_item *item);
-
 /* Warns if the item, which has set the key of this row, has a value that was probably not meant. */
 void config_warn_if_odd(struct config *c, const struct config_item *item, uint32_t row);
 

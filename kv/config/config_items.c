@@ -94,7 +94,7 @@ static int value_set(const struct config_source *s, struct config *c,
 {
     uint32_t row = config_key_find(item->section, item->key);
     if (row == UINT32_MAX) {
-        return config_take_retired(c, item) ? OK : key_unknown(s, item);
+        return key_unknown(s, item);
     }
     const struct config_key *k = config_key_at(row);
     if (is_unset(item, k->type) && !config_needs_value(item)) { /* a template may have lacked it */

@@ -17,7 +17,7 @@
 
 #define ENGINE_FILE "cluster.engine"
 
-enum { LOG_TAIL = 4096, PID_MAX = 20, COMMAND_LINE_MAX = 16384 };
+enum { LOG_TAIL = 4096 };
 
 const char *cluster_path(const struct cluster *c, const char *name, const char *suffix)
 {
@@ -40,38 +40,11 @@ static int64_t locker_of(const char *path)
     return lock.l_pid > 0 ? lock.l_pid : -1;
 }
 
-/* Returns the process in DIR/NAME.pid, which `cluster up` of 0.1.0 wrote, or 0. The number may be
- * another program's by now, so the command line must be that of this node. */
-static int64_t pid_in_file(const struct cluster *c, const char *name)
-{
-    char text[COMMAND_LINE_MAX] = "";
-    int64_t pid = 0;
-    (void) node_dir_read(c->dir, text_in(c->arena, "%s.pid", name), (uint8_t *) text, PID_MAX);
-    text[strcspn(text, "\n")] = '\0';
-    char *dir = cli_parse_number(text, &pid) == OK && pid > 1 ? realpath(c->dir, NULL) : NULL;
-    if (dir == NULL) {
-        return 0;
-    }
-    const char *data_dir = text_in(c->arena, "%s/%s", dir, name);
-    free(dir);
-    size_t size = node_dir_read(text_in(c->arena, "/proc/%lld", (long long) pid), "cmdline",
-                                (uint8_t *) text, sizeof text - 1);
-    text[size] = '\0';
-    bool serves = false;
-    bool has_dir = false;
-    for (const char *word = text; word < text + size; word += strlen(word) + 1) {
-        serves = serves || strcmp(word, "serve") == 0;
-        has_dir = has_dir || strcmp(word, data_dir) == 0;
-    }
-    return serves && has_dir ? pid : 0;
-}
-
 /* A node of 0.1.0 has no file `lock`. LevelDB locks its log, unless it keeps that in memory or has
  * not opened it yet. */
 int64_t cluster_pid(const struct cluster *c, const char *name)
 {
     int64_t pid = locker_of(cluster_path(c, name, "/lock"));
-    pid = pid != 0 ? pid : pid_in_file(c, name);
     if (pid != 0) {
         return pid;
     }

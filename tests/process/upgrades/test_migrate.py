@@ -216,10 +216,10 @@ def test_cluster_up_prints_commands_that_bring_a_local_cluster_across():
 
 
 @contextlib.contextmanager
-def stand_in(*arguments, lock=os.devnull):
-    """A process with these arguments that holds LevelDB's kind of lock on a file."""
-    locks = "" if lock == os.devnull else f"f = open({str(lock)!r}, 'w'); fcntl.lockf(f, fcntl.LOCK_EX);"
-    command = [sys.executable, "-c", f"import fcntl; {locks} print(flush=True); input()", *arguments]
+def stand_in(lock):
+    """A process that holds LevelDB's kind of lock on a file."""
+    locks = f"f = open({str(lock)!r}, 'w'); fcntl.lockf(f, fcntl.LOCK_EX);"
+    command = [sys.executable, "-c", f"import fcntl; {locks} print(flush=True); input()"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         process.stdout.readline()
         try:
@@ -228,17 +228,10 @@ def stand_in(*arguments, lock=os.devnull):
             process.kill()
 
 
-def test_cluster_down_stops_the_nodes_of_0_1_0_and_no_other_process():
+def test_cluster_down_stops_the_nodes_of_0_1_0():
     with LocalCluster() as c:
         Path(c[1].data_dir, "log").mkdir(parents=True)
-        with (
-            stand_in(lock=Path(c[1].data_dir, "log/LOCK")) as started_by_hand,
-            stand_in("serve", "--data-dir", os.path.realpath(c[2].data_dir)) as in_memory,
-            stand_in("serve", "--data-dir", "elsewhere") as other,
-        ):
-            Path(c.dir, "n2.pid").write_text(f"{in_memory.pid}\n")
-            Path(c.dir, "n3.pid").write_text(f"{other.pid}\n")
+        with stand_in(Path(c[1].data_dir, "log/LOCK")) as node:
             said(synod("cluster", "up", "--fresh", "--dir", c.dir), LOCAL, "a cluster is running")
             c.command("down")
-            assert started_by_hand.wait(30) == in_memory.wait(30) == -signal.SIGTERM
-            assert other.poll() is None
+            assert node.wait(30) == -signal.SIGTERM
