@@ -186,10 +186,9 @@ def test_unreadable_file_is_not_taken_for_a_missing_one(sandbox, name, file):
     assert "called" not in result.stderr and unreadable.is_symlink()
 
 
-@pytest.mark.parametrize("version", ["1.1.0", "1.5.0", "1.6.0"])
-def test_pods_start_in_the_middle_of_an_upgrade_or_a_rollback(sandbox, tmp_path, version):
-    releases = Path(ROOT, "tests/upgrade-from").read_text().split()
-    archive = subprocess.check_output(["git", "archive", releases[releases.index(version) + 1], CHART], cwd=ROOT)
+def test_pods_start_in_the_middle_of_an_upgrade_or_a_rollback(sandbox, tmp_path):
+    last_release = Path(ROOT, "tests/upgrade-from").read_text().split()[-1]
+    archive = subprocess.check_output(["git", "archive", last_release, CHART], cwd=ROOT)
     subprocess.run(["tar", "-x"], cwd=tmp_path, input=archive, check=True)
     old, new = render(chart=tmp_path / CHART, values=""), render()
     for pods, config in (old, old), (old, new), (new, new), (new, old), (old, old), (old, new):

@@ -1,6 +1,5 @@
 # shellcheck shell=bash
-# The procedures of "Copies of a cluster" in docs/guide/kubernetes.md, and those for chart 1.6.0 in
-# docs/reference/upgrade-notes.md. `step` runs each with set -e.
+# The procedures of "Copies of a cluster" in docs/guide/kubernetes.md. `step` runs each with set -e.
 # shellcheck source=tests/kubelets/steps.sh
 . "$(dirname "${BASH_SOURCE[0]}")/steps.sh"
 KINDS=configmaps,services,serviceaccounts,roles,rolebindings,statefulsets,jobs
@@ -128,59 +127,4 @@ rescue_a_copy() {
   guide "$RESTORE 2"
   guide "$RESTORE 4"
   finish_restore
-}
-
-# ---- Copies of chart 1.6.0
-
-install_with_fallback() {
-  helm install synod "$STATE/1.6.0/$CHART" --wait --wait-for-jobs --timeout 14m \
-    --set "image.repository=last/synod,image.tag=$(tail -n 1 "$ROOT/tests/upgrade-from" | cut -d' ' -f1)"
-  healthy 3
-}
-
-copy_votes() { kubectl -n old-copy exec "$1" -- synod member list --endpoints 127.0.0.1:2379 | grep "^[4-9]  *$1 .* ready  *voter"; }
-
-# The copy gets a majority of the places, so stopping all its pods at once would end the quorum.
-lose_places_to_a_copy() {
-  clone_volumes old-copy
-  copy_release old-copy
-  for index in 2 1; do
-    kubectl scale statefulset synod --replicas $index
-    await 300 copy_votes synod-$index
-  done
-  kubectl scale statefulset synod --replicas 3
-  await 300 kubectl wait pod synod-{1,2} --for jsonpath='{.status.phase}'=Running
-}
-
-take_places_back() {
-  local heading='Upgrade from chart 1.6.0'
-  guide "$heading 1"
-  synod snapshot status synod-0-*.snap
-  guide "$heading 2" | tee found
-  grep "^old-copy .* synod-peers.$NAMESPACE.svc" found
-  grep "does not lead to synod-2, which answers at $(kubectl -n old-copy get pod synod-2 -o jsonpath='{.status.podIP}');" found
-  guide "$heading 3" s/COPY/old-copy/
-  healthy 3
-}
-
-# This cluster has only one history, so the step resumes it instead of restoring a snapshot.
-save_every_volume() {
-  end=$(synod put mark 1 -w json | number revision)
-  guide 'If a copy has split the cluster 1' "s/COPY ORIGINAL/old-copy $NAMESPACE/"
-  for file in old-copy-synod-{1,2}.snap; do synod snapshot status "$file"; done
-  for file in "$NAMESPACE"-synod-{0,1,2}.snap; do
-    [ "$(synod snapshot status "$file" -w json | number revision)" -ge "$end" ]
-  done
-  kubectl delete namespace old-copy --wait=false
-  kubectl set env statefulset synod STOPPED-
-  delete_all_pods
-}
-
-upgrade_only_the_chart() {
-  guide 'Upgrade and scale 1' 's/$/ --timeout 14m --set allowOpen=true/'
-  healthy 3
-  runs_image last
-  for pod in synod-{0,1,2}; do
-    kubectl exec "$pod" -- sh -c '! printenv SYNOD_PEER_FALLBACK && test -s /var/lib/synod/origin'
-  done
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts the programs, the images and older releases' charts into $STATE. Only this step uses the
+# Puts the programs, the images and the last release's chart into $STATE. Only this step uses the
 # network. It installs nothing on the machine, and keeps its downloads below ~/.cache/synod.
 set -euo pipefail
 # shellcheck source=tests/kubelets/lib.sh
@@ -43,7 +43,7 @@ image() {
     "Entrypoint": ["synod"], "Cmd": ["serve", "--listen-client", "0.0.0.0:2379"]' >"$1.json"
 }
 
-mkdir -p "$cache" "$STATE"/{bin,images,last,1.6.0}
+mkdir -p "$cache" "$STATE"/{bin,images,last}
 (
   cd "$cache"
   flock 8
@@ -58,7 +58,6 @@ ln -s "$cache/deb" "$STATE/deb"
 
 read -r last_version commit < <(tail -n 1 "$ROOT/tests/upgrade-from")
 git -C "$ROOT" archive "$commit" cluster-configs | tar -xC "$STATE/last"
-git -C "$ROOT" archive "$(sed -n 's/^1\.6\.0 //p' "$ROOT/tests/upgrade-from")" cluster-configs | tar -xC "$STATE/1.6.0"
 if [ -z "${SYNOD_OLD:-}" ]; then
   SYNOD_OLD=$(PYTHONPATH=$ROOT/tests/process/upgrades:$ROOT/tests/support/python \
     /usr/bin/python3 -Bc 'from test_upgrade import LAST, old; print(old(LAST))')

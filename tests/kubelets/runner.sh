@@ -3,7 +3,6 @@
 # shellcheck source=tests/kubelets/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 GUIDE=docs/guide/kubernetes.md
-NOTES=docs/reference/upgrade-notes.md
 
 # use NAMESPACE gives the next steps a namespace at the restricted Pod Security level, and a folder.
 use() {
@@ -18,18 +17,12 @@ use() {
 {apiVersion: v1, kind: Namespace, metadata: {name: $1, labels: {pod-security.kubernetes.io/enforce: restricted}}}"
 }
 
-# Prints the guide, and the chart's procedures in the upgrade notes.
-guide_text() {
-  cat "$ROOT/$GUIDE"
-  sed -n '/^### Upgrade from chart 1.6.0$/,/^## /p' "$ROOT/$NOTES"
-}
-
 # Prints each line of the guide's examples after the example's name, such as "A lost volume 2", and a tab.
 examples() {
-  guide_text | awk '/^```/ { inside = !inside; number += inside; prompts = 0; next }
+  awk '/^```/ { inside = !inside; number += inside; prompts = 0; next }
     !inside && sub(/^#+ /, "") { heading = $0; number = 0 }
     inside { prompt = sub(/^\$ /, ""); prompts += prompt }
-    inside && (prompt || !prompts) { print heading " " number "\t" $0 }'
+    inside && (prompt || !prompts) { print heading " " number "\t" $0 }' "$ROOT/$GUIDE"
 }
 
 # guide NAME [SED_SCRIPT] runs an example. The script fills in what a reader would.

@@ -36,14 +36,9 @@ copied() {
   uninstall >/dev/null
 }
 
-displaced() {
-  steps install_with_fallback lose_places_to_a_copy take_places_back save_every_volume upgrade_only_the_chart
-  uninstall >/dev/null
-}
-
 # These mostly wait, so they run side by side, each in a namespace of its own.
 running=()
-for story in first plain secure moved copied displaced; do
+for story in first plain secure moved copied; do
   (
     use $story
     $story

@@ -8,13 +8,10 @@ trap 'exit 0' TERM INT
 data=/var/lib/synod/data
 
 # The settings are part of the pod, so a container that restarts keeps them until an upgrade has
-# reached this pod. Only a pod from chart 1.1.0 lacks them, and reads the file that all pods share.
+# reached this pod.
 serve() {
-  config=/etc/synod/synod.yaml
-  if [ -n "${SETTINGS:-}" ]; then
-    config=/run/synod/synod.yaml
-    printenv SETTINGS | cat - /etc/synod/members.yaml >$config || exit 1
-  fi
+  config=/run/synod/synod.yaml
+  printenv SETTINGS | cat - /etc/synod/members.yaml >$config || exit 1
   case ${POD_IPS:-} in
     *:*) set -- "$@" --listen-client '[::]:2379' --listen-peer '[::]:2380' --listen-metrics '[::]:2381' ;;
   esac

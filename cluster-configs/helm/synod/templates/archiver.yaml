@@ -31,9 +31,7 @@ spec:
             - | {{- include "synod.origin" . | nindent 14 }}
               idle_if_copy
               case $POD_IPS in *:*) any='[::]' ;; *) any=0.0.0.0 ;; esac
-              # An image of release 1.5.0 or older lacks this flag.
-              if synod archive run --help | grep -q -e --rotate; then set -- --rotate; fi
-              exec synod archive run /var/lib/synod/archive --keep "$0" --metrics "$any:2381" "$@"
+              exec synod archive run /var/lib/synod/archive --keep "$0" --metrics "$any:2381" --rotate
             - {{ quote .Values.archiver.keep }}
           resources: {{ toJson .Values.archiver.resources }}
           env:
