@@ -227,7 +227,7 @@ void replica_status(const struct replica *r, struct replica_status *ret_status)
     };
     if (members_format(&r->members) >= FORMAT_DATED_SESSIONS) {
         ret_status->date = state_date(ctx->state);
-        ret_status->date_is_old = !members_in_step(&r->members) || r->disk.status.refusing;
+        ret_status->date_is_old = !link_meter_in_step(&r->meter) || r->disk.status.refusing;
     }
     ret_status->alarms_count = alarms_list(ctx->state, &ret_status->alarms);
     add_cluster(r, ret_status);

@@ -303,30 +303,6 @@ bool members_connected(const struct members *ms)
     return members_quorum_heard(ms);
 }
 
-bool members_in_step(const struct members *ms)
-{
-    const struct context *ctx = ms->ctx;
-    const uint64_t silence_max_us = ctx->options.gossip_us * 3 / 2;
-    uint64_t newest = log_commit(ctx->log);
-    uint64_t votes = 0;
-    bool leader_heard = false;
-    for (uint32_t i = 0; i < ms->count; i++) {
-        const struct peer *peer = &ms->peers[i];
-        if (peer->id == ctx->self) {
-            votes |= peer->vote;
-        } else if (members_present(ms, peer) && ctx->now_us <= peer->heard_us + silence_max_us) {
-            votes |= peer->vote;
-            leader_heard = leader_heard || peer->id == ctx->leader;
-            newest = u64_max(newest, peer->applied);
-        }
-    }
-    /* Under load, every node is a few entries behind. That matters only to a small table. */
-    const uint64_t lag_max = ctx->options.state.sessions_max / 64 + 2;
-    const bool in_touch = leader_heard || quorum_reached(&ms->voters, votes);
-    return in_touch && ctx->caught_up && !ctx->stateless &&
-           newest <= state_applied(ctx->state) + lag_max;
-}
-
 uint32_t members_proposer_heard(const struct members *ms)
 {
     const struct context *ctx = ms->ctx;

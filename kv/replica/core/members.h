@@ -129,8 +129,6 @@ bool members_stranded(const struct members *ms);
 bool members_quorum_heard(const struct members *ms);
 /* Whether a command of this node would be chosen now, as far as it can tell. */
 bool members_connected(const struct members *ms);
-/* Whether this node has only just heard the leader or a quorum, and has applied about as much. */
-bool members_in_step(const struct members *ms);
 /* Returns the peer that an observer sends its commands to, or 0. */
 uint32_t members_proposer_heard(const struct members *ms);
 

@@ -5,6 +5,8 @@ import json
 import socket
 import threading
 
+import pytest
+
 from commands import said
 from synod_cluster import OK, Cluster, LocalCluster, wait_for
 
@@ -77,10 +79,11 @@ def test_a_client_that_is_slower_than_the_table_still_writes_once():
         assert version(c, "k") == 1
 
 
-def test_a_first_endpoint_that_is_cut_off_costs_no_write():
+@pytest.mark.parametrize("fault", ["isolate n1", "slow n1 5s"])
+def test_a_first_endpoint_that_is_cut_off_or_lags_costs_no_write(fault):
     with LocalCluster(sections=SMALL) as c:
         c.command("up", "--detach")
-        c.command("isolate", "n1")
+        c.command(*fault.split())
         wait_for(lambda: c.status()[1].get("synod_date_is_old"), "the node to miss the others")
         turn_over(c, node=2)
         said(c.cli("put", "k", VALUE, flags=["--timeout=1h"]), OK)
