@@ -162,7 +162,7 @@ int main(int argc, char **argv)
         .init_delay = getenv("SYNOD_INIT_DELAY"),
         .variables = environ,
         .utc_offset_s = utc_offset_s(),
-        .program = "/proc/self/exe",
+        .program = "/proc/self/exe", /* Unlike uv_exepath, this survives a replaced file. */
         .name = argc > 0 ? argv[0] : "synod",
         .seed = make_seed(),
         .stop_syncing = stop_syncing,
