@@ -40,6 +40,9 @@ int cli_range_apply(struct cli_range *r, struct arena *a)
 const char *cli_range_objection(const struct cli_range *r)
 {
     const bool has_end = r->end.size > 0;
+    if (has_end && r->autocorrected) { /* Such a dash sorts after every ASCII key. */
+        return "a mistyped flag would be the start or the end of a range";
+    }
     if (has_end && !r->range) {
         return "a second word would be the end of a range; quote a key that has spaces, write a "
                "switch's value after =, or for a range, add --range";
@@ -72,6 +75,7 @@ int cli_confirm_range(struct cli *cli, const struct cli_args *args, uint32_t key
         .from_key = cli_flag_is_set(cli, args, "from-key"),
         .range = cli_flag_is_set(cli, args, "range"),
         .all = cli_flag_is_set(cli, args, "all"),
+        .autocorrected = args->autocorrected != NULL,
     };
     for (uint32_t i = 0; i < cli->command->flags_count; i++) {
         const uint32_t next = args->values[i].words_before;

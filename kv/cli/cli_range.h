@@ -26,6 +26,7 @@ struct cli_range {
     bool from_key;
     bool range;
     bool all;
+    bool autocorrected;                      /* A word looks like a flag with a typographic dash. */
     bool range_before_key, range_before_end; /* That word could be meant as a value of --range. */
 };
 
