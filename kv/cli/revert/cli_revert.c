@@ -11,7 +11,7 @@
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
-enum { PREFIX, RANGE, ALL, REVISION, TIME, FROM, ARCHIVE_ID, OTHER_CLUSTER, DETACH, YES };
+enum { PREFIX, RANGE, ALL, REVISION, TIME, FROM, ARCHIVE_ID, OTHER_CLUSTER, CORRUPT, DETACH, YES };
 
 static const struct cli_flag flags[] = {
     [PREFIX] = REVERT_FLAG_PREFIX,
@@ -23,6 +23,7 @@ static const struct cli_flag flags[] = {
     [ARCHIVE_ID] = CLI_ARCHIVE_ID_FLAG,
     [OTHER_CLUSTER] = {"other-cluster", 0, FLAG_SWITCH, NULL,
                        "accept a backup of another cluster, or from before a restore", NULL},
+    [CORRUPT] = CLI_ACCEPT_CORRUPT_FLAG,
     [DETACH] = REVERT_FLAG_DETACH,
     [YES] = REVERT_FLAG_YES,
 };
@@ -99,6 +100,13 @@ static int run_revert(struct cli *cli, const struct cli_args *args)
     }
     if (code == CLI_OK && request.past != NULL && !v[OTHER_CLUSTER].set) {
         code = check_origin(cli, v[FROM].text, &request);
+    }
+    const bool corrupt = request.past != NULL && past_moment(request.past).corrupt;
+    if (code == CLI_OK && corrupt && request.write && !v[CORRUPT].set) {
+        code = cli_fail(cli, CLI_USAGE,
+                        "nothing was changed, because %s has the alarm CORRUPT; if its member is "
+                        "one of the majority, add --accept-corrupt",
+                        v[FROM].text);
     }
     if (code == CLI_OK) {
         range.revision =

@@ -60,6 +60,14 @@ def test_a_file_with_the_alarm_corrupt_is_restored_only_on_request(tmp_path):
             assert not (tmp_path / "new").exists()
         assert synod(*restore, "--accept-corrupt").returncode == OK
 
+        c.put("later", "v")
+        revert = "revert", "later", "--from", file, "--other-cluster", "--yes", "--endpoints", c[1].endpoint
+        result = synod(*revert)
+        assert result.returncode == USAGE and b"add --accept-corrupt" in result.stderr, result
+        assert c.get("later") == "v"
+        assert synod(*revert, "--accept-corrupt").returncode == OK
+        assert c.get("later") is None
+
 
 def test_a_resumed_watch_gets_every_event_of_an_imported_history():
     def text(data):
