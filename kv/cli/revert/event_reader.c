@@ -103,7 +103,8 @@ static bool reports_true_progress(struct event_reader *r)
     }
     const char *first_good = strncmp(s->version, "3.5.", strlen("3.5.")) == 0 ? "3.5.13" : "3.4.31";
     if (strverscmp(s->version, first_good) < 0) {
-        r->failure = "etcd before 3.4.31 or 3.5.13 cannot tell where a history ends";
+        r->failure = "etcd before 3.4.31 or 3.5.13 cannot tell where a history ends; there, use "
+                     "'synod watch KEY --rev N' and 'synod revert'";
     }
     return r->failure == NULL;
 }

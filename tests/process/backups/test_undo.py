@@ -2,13 +2,15 @@
 
 import base64
 import contextlib
+import itertools
 import json
 import random
+import threading
 
 import pytest
 
 from commands import curl, intercept, relay, wait_refusal
-from lying_proxy import Proxy, changed
+from lying_proxy import UNAVAILABLE, Proxy, RefusalError, changed
 from synod_cluster import NOT_MET, OK, PATIENCE, REFUSED, USAGE, Cluster, LocalCluster, synod
 
 
@@ -182,7 +184,32 @@ def test_old_etcd_is_refused(c, version):
         for words in ["history", "k"], ["undo", "2", "--yes"]:
             done = synod(*words, "--endpoints", proxy.endpoint)
             assert done.returncode == REFUSED and b"etcd before 3.4.31" in done.stderr, done
+            assert b"use 'synod watch KEY --rev N" in done.stderr, done
     assert c.get("k") == "v"
+
+
+def test_a_watch_that_breaks_inside_a_revision_loses_and_repeats_no_change(c):
+    create, fragment, events = 1, 7, 11  # These are the numbers of protobuf fields.
+    watches, finished = itertools.count(), threading.Event()
+
+    class Breaking(Proxy):
+        def watch(self, request):
+            if create not in request:  # A response to a progress request could overtake the events.
+                finished.wait()
+                return
+            sent = next(watches) % 3 + 1  # Two watches in a row break, and the third is whole.
+            for response in super().watch(request):
+                if events in response and sent < 3:
+                    yield {**response, events: response[events][:sent], fragment: [1]}
+                    raise RefusalError(UNAVAILABLE)
+                yield response
+
+    write(c, *(f"put k{n} v" for n in range(4)))
+    with contextlib.closing(Breaking(c[1].client_port)) as proxy:
+        done = synod("history", "k", "--prefix", "--endpoints", proxy.endpoint)
+        finished.set()
+    assert done.stdout.decode() == "".join(f'2       create "k{n}" = "v"\n' for n in range(4)), done
+    assert next(watches) == 6
 
 
 def test_a_node_that_is_cut_off_gives_no_history():
