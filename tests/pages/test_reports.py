@@ -112,12 +112,12 @@ def test_compare_opens_with_which_engine_wins():
     crashes = sorted(["crash", "pause"], key=lambda name: -longest[name])
     for page in views(path("compare.html")):
         assert page.js("return [...document.querySelectorAll('main li, figure')].map(e => e.className);") \
-            == ["", "", "", "table", "chart", "table", "chart", "table"]
+            == ["", "", "", "table", "chart", "table", "table", "chart", "table"]
         assert page.text("figcaption span") == data["answer"]["summary"]["title"]
-        tables = [data["answer"]["summary"], data["answer"]["tails"]]
+        tables = [data["answer"][name] for name in ("summary", "leads", "tails")]
         assert "too few trials" not in page.text() and "at least 6 trials" in page.text("#differences")
         assert page.phone or page.js(CHART_END) <= 1
-        assert page.js(TABLES)[:2] == [[[cell["text"] for cell in row] for row in t["rows"]] for t in tables]
+        assert page.js(TABLES)[:3] == [[[cell["text"] for cell in row] for row in t["rows"]] for t in tables]
         assert "no read showed a lost write" in page.text("main li")
         assert page.text(".badge") == "24 of 24 runs as expected"
         _, chart = check(page, data)
@@ -128,6 +128,8 @@ def test_compare_opens_with_which_engine_wins():
             == [(engine, name, down[name][e]) for e, engine in enumerate(TITLES) for name in chart["groups"]], rows
         assert all(float(low) <= float(us) <= float(high) for _, _, us, low, high in rows[1:]), rows
         assert json.loads(saved(page, "synod.json")) == data
+        row = next(csv.DictReader(page.js("return tableCsv(arguments[0]);", tables[0]).splitlines()))
+        assert abs(float(row["longest pause, ms Raft (value)"]) - float(row["longest pause, ms Raft"])) <= 0.5, row
 
 
 def test_a_phone_keeps_groups_of_cells_together_and_any_fragment_opens_the_report():
@@ -218,6 +220,7 @@ def test_compare_has_each_script_on_demand():
         assert FAULTS["cut"].split(" for")[0] in page.text("#cut .code")
         assert cells[0]["replay"] in page.text("#cut .more dl")
         page.find("#cut .run .arrow")
+        page.find("#cut li", cells[2]["typical"]["timeline"][-1][1])
         _, _, rates, _, gaps, _ = check(page, data)
         for e, cell in enumerate(cells):
             assert [y for _, y in rates["series"][e]["points"]] == [r for r in cell["profile"]["rates"] if r is not None]
@@ -227,7 +230,7 @@ def test_compare_has_each_script_on_demand():
         for word in "ok", "down_us", "syncs_per_commit":
             row = rows[data["measures"][word]["title"]]
             assert [float(row[e + " (value)"]) for e in TITLES] == [c["measures"][word]["median"] for c in cells], row
-            assert [row["measure"], *(row[e] for e in TITLES)] in page.js(TABLES)[3]
+            assert [row["measure"], *(row[e] for e in TITLES)] in page.js(TABLES)[4]
 
 
 def test_compare_says_what_went_wrong():
