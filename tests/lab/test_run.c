@@ -127,8 +127,8 @@ static void count(struct world *w, uint64_t counts[RUN_COUNTS])
 static void begin(struct fake_world *f, uint32_t kind, const char *lines)
 {
     static const struct world_ops ops = {now,  wake,  call, cancel, ask,   NULL, NULL,     NULL,
-                                         NULL, NULL, start, stop, NULL, fault, mend, set_link,
-                                         count, NULL};
+                                         NULL, NULL, NULL, start, stop, NULL, fault, mend,
+                                         set_link, count, NULL};
     char text[512];
     (void) snprintf(text, sizeof text,
                     "scenario 2\nengine raft\nnodes 3\nlength 10s\n"

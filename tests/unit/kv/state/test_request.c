@@ -55,8 +55,9 @@ TEST(test_request_unknown_tag_is_version)
     assert_true(request_is_command(TAG_PUT));
     assert_false(request_is_command(TAG_RANGE));
     assert_false(request_is_command(0));
-    assert_false(request_is_command(99));
-    assert_int_equal(request_decode(99, bytes_str(""), OPS_MAX, &a, &request), ERR_VERSION);
+    assert_false(request_is_command(TAG_DATED - 1));
+    assert_int_equal(request_decode(TAG_DATED - 1, bytes_str(""), OPS_MAX, &a, &request),
+                     ERR_VERSION);
     arena_release(&a);
 }
 

@@ -125,7 +125,7 @@ TEST(test_state_unknown_tag_is_version_and_changes_nothing)
     struct state_result *res = NULL;
     struct command c = command_of(API_PUT("a", "1"));
     uint64_t hash = state_hash(test.s);
-    c.tag = 99;
+    c.tag = TAG_DATED - 1;
     assert_int_equal(state_apply(test.s, 1, &c, true, &res), ERR_VERSION);
     assert_null(res);
     assert_true(state_hash(test.s) == hash);
