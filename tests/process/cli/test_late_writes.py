@@ -86,7 +86,7 @@ def test_the_put_of_the_guide_cannot_overwrite_a_newer_value():
     ("value", "cause"), [("old", "must adopt the value"), ("new", "its own log is more up to date")]
 )
 def test_only_multipaxos_revives_what_the_old_leader_accepted_alone(value, cause):
-    lines = "".join(blocks("docs/learn/paxos-vs-raft.md", "sh")).splitlines()
+    lines = "".join(blocks("docs/learn/more-comparisons.md", "sh")).splitlines()
     (command,) = (line for line in lines if line.endswith(f"# x is {value}"))
     assert cause in shell(command, SIM)
     frame = json.loads(shell(command.replace("--text", ""), SIM).splitlines()[-1])

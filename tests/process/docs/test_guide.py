@@ -5,7 +5,8 @@ import pytest
 
 from console import blocks, machine, runner
 
-START, BREAK, WATCH, LOSE, REPLACE, BRIDGE, SECURE = blocks("docs/guide/local-cluster.md")
+START, BREAK, WATCH = blocks("docs/guide/local-cluster.md")
+LOSE, REPLACE, BRIDGE, SECURE = blocks("docs/guide/local-setups.md")
 SHELL = ("unshare", "--map-root-user", "--net", "sh", "-c", "ip link set lo up && exec bash")
 
 

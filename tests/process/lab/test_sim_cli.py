@@ -493,7 +493,7 @@ def test_the_manual_quotes_what_its_commands_print(page):
 
 
 def test_the_scripts_of_the_manual_are_green():
-    scripts = [b for b in blocks("docs/learn/fault-scripts.md", "") if b.startswith("scenario")]
+    scripts = [b for b in blocks("docs/learn/fault-scripts.md", "") if not b.startswith("$")]
     assert scripts
     for script in scripts:
         expect(sim("run", "--quiet", write("manual.fault", script)), GREEN)
