@@ -10,7 +10,13 @@
 
 #include <stdint.h>
 
+#include "base/bytes.h"
+
 /* Only a main sets it, before there is a map or a second thread. */
 extern uint64_t process_secret;
+
+/* Hashes a key that a client has chosen. hash64_bytes will not do for that, because it is easy to
+ * make any number of keys that collide under every seed. */
+uint64_t secret_hash(struct bytes key);
 
 #endif

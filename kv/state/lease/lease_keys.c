@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/hash/hash.h"
 #include "base/hash/secret.h"
 #include "base/mem.h"
 
@@ -26,7 +25,7 @@ void lease_keys_add(struct lease_keys *keys, struct bytes key)
     struct lease_key *node = xmalloc(sizeof *node);
     node->data = key.data;
     node->size = (uint32_t) key.size;
-    node->priority = (uint32_t) hash64_bytes(process_secret, key);
+    node->priority = (uint32_t) secret_hash(key);
     struct lease_key **link = &keys->root;
     while (*link != NULL && (*link)->priority > node->priority) {
         link = bytes_compare(key, key_of(*link)) < 0 ? &(*link)->left : &(*link)->right;

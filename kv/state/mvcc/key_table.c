@@ -52,7 +52,7 @@ void key_table_free(struct key_table *t)
 /* Returns the key's entry. A new key gets that of a deleted one. */
 static struct key_entry *entry_of(struct key_table *t, struct bytes key)
 {
-    uint64_t hash = hash64_bytes(process_secret, key);
+    uint64_t hash = secret_hash(key);
     struct key_entry *e;
     for (; (e = map_get(&t->by_hash, hash)) != NULL; hash++) {
         if (bytes_equal(bytes_of(e->key, e->size), key)) {

@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#include "base/enc.h"
+#include "base/hash/secret.h"
 #include "base/mem.h"
 #include "base/rng.h"
 #include "tests/support/guard.h"
@@ -33,6 +35,18 @@ TEST(test_hash_mix_depends_on_the_order)
 {
     assert_true(hash64_mix(1, 2) != hash64_mix(2, 1));
     assert_true(hash64_mix(hash64_mix(0, 1), 2) != hash64_mix(hash64_mix(0, 2), 1));
+}
+
+/* In hash64_bytes, the second of these words undoes the first, whatever came before them. */
+TEST(test_hash_with_the_secret_parts_keys_that_collide_under_every_seed)
+{
+    uint8_t words[2][16] = {0};
+    enc_put_u64(words[1], UINT64_C(0xcdf20e9e21fda060));
+    enc_put_u64(words[1] + 8, UINT64_C(0x82ce4d7d00000000));
+    const struct bytes a = bytes_of(words[0], sizeof words[0]);
+    const struct bytes b = bytes_of(words[1], sizeof words[1]);
+    assert_true(hash64_bytes(1, a) == hash64_bytes(1, b));
+    assert_true(secret_hash(a) != secret_hash(b));
 }
 
 TEST(test_hash_bytes_ignores_alignment_and_stays_inside)
