@@ -40,8 +40,7 @@ static int64_t locker_of(const char *path)
     return lock.l_pid > 0 ? lock.l_pid : -1;
 }
 
-/* A node of 0.1.0 has no file `lock`. LevelDB locks its log, unless it keeps that in memory or has
- * not opened it yet. */
+/* A node of 0.1.0 has no file `lock`, but LevelDB locks its log. */
 int64_t cluster_pid(const struct cluster *c, const char *name)
 {
     int64_t pid = locker_of(cluster_path(c, name, "/lock"));
