@@ -737,6 +737,21 @@ TEST(test_client_write_in_doubt_keeps_its_date)
     assert_dated(1, 1, 90);
 }
 
+TEST(test_client_write_whose_response_was_cut_short_keeps_its_session_and_date)
+{
+    start_servers(2, true);
+    fake_etcd_date(servers[0], 50, false);
+    fake_etcd_date(servers[1], 90, false);
+    fake_etcd_then(servers[0], (struct fake_answer) {FAKE_STATUS, GRPC_UNAVAILABLE,
+                                                     REFUSAL_OWN "cut short" REFUSAL_APPLIED});
+    fake_etcd_then(servers[1], expired); /* The cluster keeps no large answer. */
+    start_client();
+    assert_true(call(true)->unknown);
+    assert_int_equal(fake_etcd_calls(servers[1]), 1);
+    assert_int_equal(fake_etcd_call(servers[1], 0).session, fake_etcd_call(servers[0], 0).session);
+    assert_dated(1, 0, 50);
+}
+
 TEST(test_client_write_passes_a_node_whose_date_is_old)
 {
     start_servers(2, true);
