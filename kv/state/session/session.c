@@ -12,6 +12,8 @@
 #include "base/spare.h"
 #include "kv/state/session/session_internal.h"
 
+enum { SKIPPED_DATES = 1000 * 1000 * 1000 }; /* more than the writes that a repair can lose */
+
 struct session_table *session_table_new(uint32_t clients_max)
 {
     ASSERT(clients_max > 0);
@@ -287,6 +289,11 @@ uint64_t session_clock(const struct session_table *t)
 uint64_t session_date(const struct session_table *t)
 {
     return t->clock + 1;
+}
+
+void session_skip_dates(struct session_table *t)
+{
+    t->clock += SKIPPED_DATES;
 }
 
 uint32_t session_dirty(const struct session_table *t)

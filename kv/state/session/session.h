@@ -116,6 +116,10 @@ uint32_t session_count(const struct session_table *t); /* of all rows */
 uint64_t session_clock(const struct session_table *t);
 uint64_t session_date(const struct session_table *t); /* the newest one that has been reached */
 
+/* Moves the clock past all dates of the writes that a repair has lost. The writes behind those in
+ * the log have such dates, and would be refused. */
+void session_skip_dates(struct session_table *t);
+
 /* Adds the rows that changed since the last call. */
 void session_rows(struct session_table *t, struct rows *rows);
 uint32_t session_dirty(const struct session_table *t); /* rows that would be */

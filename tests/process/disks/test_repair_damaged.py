@@ -123,6 +123,25 @@ def test_the_only_voter_is_told_to_repair_and_keeps_every_write():
         assert has_all(c, 1)
 
 
+def test_the_writes_behind_a_lost_entry_are_kept():
+    with Cluster(nodes=1, sections=FAST) as c:
+        state = Path(c[1].data_dir, "state")
+        c.start()
+        c.put("old", "1")
+        c.stop()
+        shutil.copytree(state, Path(c.dir, "earlier"))
+        c.start()
+        for i in range(KEYS):
+            c.put(f"new{i}", f"new-entry-{i:02}")
+        c.kill()
+        shutil.rmtree(state)
+        shutil.move(Path(c.dir, "earlier"), state)
+        flip(c[1], b"new-entry-02")
+        assert b"no survivor holds 1" in plan(c[1]).stdout
+        repair(c, c[1])
+        assert c.cli("get", "--prefix", "new").stdout.count(b"new-entry-") == KEYS - 1
+
+
 def test_apply_goes_on_after_a_crash_while_it_replaced_the_log():
     with cluster("raft", "segments") as c:
         fill(c)
