@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/version.h"
 #include "kv/client/client_internal.h"
 #include "proto/pb.h"
 #include "proto/refusal.h"
@@ -48,10 +49,10 @@ static int call_begin(struct client_attempt *a, struct grpc *g)
     if (op->request.write && !op->sessionless) {
         session_metadata(client_op_session(op), &metadata);
         count = 2;
-        if (op->client->options.retry) {
-            metadata.headers[count++] =
-                (struct grpc_metadata) {bytes_str("synod-dated"), bytes_str("true"), false};
-        }
+    }
+    if (op->probe || (count > 0 && op->client->options.retry)) {
+        metadata.headers[count++] =
+            (struct grpc_metadata) {bytes_str("synod-dated"), bytes_str("true"), false};
     }
     if (op->request.needs_leader) {
         metadata.headers[count++] =
@@ -199,7 +200,9 @@ void client_server_probed(struct client_server *e, const struct client_result *r
                   &status) == OK &&
         ((struct Api__StatusResponse *) status)->synod_engine[0] != '\0') {
         const struct Api__StatusResponse *synod = (struct Api__StatusResponse *) status;
-        e->kind = SERVER_SYNOD;
+        /* A proxy that drops the metadata of the probe, as etcd's does, drops sessions, too. */
+        const bool dropped = synod->synod_format >= FORMAT_DATED_SESSIONS && synod->synod_date == 0;
+        e->kind = dropped ? SERVER_ETCD : SERVER_SYNOD;
         client_server_told_date(e, synod->synod_date, synod->synod_date_is_old);
     } else {
         client_server_told_date(e, 0, false);

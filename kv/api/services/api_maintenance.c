@@ -108,7 +108,7 @@ Api__StatusResponse *api_status_response(struct api_call *call)
     response->synod_version = SYNOD_VERSION;
     response->synod_format = status.format;
     response->synod_format_max = FORMAT_NEWEST;
-    response->synod_date = status.date;
+    response->synod_date = call->dated ? status.date : 0;
     response->synod_date_is_old = status.date_is_old;
     response->synod_engine = PB_TEXT(engine_name(engine_by_id(c->engine)));
     response->synod_role = PB_TEXT(consensus_role_name(c->role));

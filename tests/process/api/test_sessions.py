@@ -3,12 +3,13 @@
 import contextlib
 import json
 import socket
+import subprocess
 import threading
 
 import pytest
 
 from commands import said
-from synod_cluster import OK, Cluster, LocalCluster, wait_for
+from synod_cluster import OK, TIMED_OUT, Cluster, LocalCluster, free_ports, wait_for
 
 SESSIONS = 16
 SMALL = {"limits": {"sessions_max": SESSIONS}}
@@ -25,21 +26,25 @@ def version(c, key):
 
 
 @contextlib.contextmanager
-def proxy(node, before_write):
-    """Yields the endpoint of a proxy that calls `before_write` whenever VALUE is about to pass it."""
+def proxy(port, before_write):
+    """Yields the endpoint of a proxy that calls `before_write` whenever VALUE is about to pass it.
+
+    If that returns True, the proxy hangs up instead.
+    """
 
     def carry(source, sink, upward):
         with contextlib.suppress(OSError):
             while data := source.recv(65536):
-                if upward and VALUE.encode() in data:
-                    before_write()
+                if upward and VALUE.encode() in data and before_write():
+                    source.shutdown(socket.SHUT_RDWR)
+                    return
                 sink.sendall(data)
 
     def accept():
         with contextlib.suppress(OSError):
             while True:
                 client = sockets.enter_context(listener.accept()[0])
-                server = sockets.enter_context(socket.create_connection((node.host, node.client_port)))
+                server = sockets.enter_context(socket.create_connection(("127.0.0.1", port)))
                 for ends in (client, server, True), (server, client, False):
                     threading.Thread(target=carry, args=ends, daemon=True).start()
 
@@ -60,7 +65,7 @@ def test_a_late_copy_is_refused_after_an_eviction_and_a_restart():
         c.start()
         turn_over(c)
         c.restart(1)
-        with proxy(c[1], hold) as slow:
+        with proxy(c[1].client_port, hold) as slow:
             c.put("k", VALUE, endpoints=[slow, c[1].endpoint], flags=["--timeout=9s"])
             assert held.is_set()
             c.put("k", "newer")
@@ -74,7 +79,7 @@ def test_a_late_copy_is_refused_after_an_eviction_and_a_restart():
 def test_a_client_that_is_slower_than_the_table_still_writes_once():
     with Cluster(nodes=1, sections=SMALL) as c:
         c.start()
-        with proxy(c[1], lambda: turn_over(c)) as slow:
+        with proxy(c[1].client_port, lambda: turn_over(c)) as slow:
             c.put("k", VALUE, endpoints=[slow], flags=["--timeout=1h"])
         assert version(c, "k") == 1
 
@@ -87,3 +92,20 @@ def test_a_first_endpoint_that_is_cut_off_or_lags_costs_no_write(fault):
         wait_for(lambda: c.status()[1].get("synod_date_is_old"), "the node to miss the others")
         turn_over(c, node=2)
         said(c.cli("put", "k", VALUE, flags=["--timeout=1h"]), OK)
+
+
+@pytest.mark.needs("etcd")
+def test_a_write_is_not_repeated_through_the_proxy_of_etcd_which_drops_its_session():
+    with Cluster(nodes=1) as c:
+        c.start()
+        (port,) = free_ports(1)
+        flags = ["--endpoints", c[1].endpoint, "--listen-addr", f"127.0.0.1:{port}", "--data-dir", f"{c.dir}/proxy"]
+        with subprocess.Popen(["etcd", "grpc-proxy", "start", *flags], stderr=subprocess.DEVNULL) as etcd:
+            try:
+                wait_for(lambda: c.cli("put", "a", "1", endpoints=[f"127.0.0.1:{port}"]).returncode == OK, "the proxy")
+                first = iter([True])
+                with proxy(port, lambda: next(first, False)) as lossy:
+                    said(c.cli("put", "k", VALUE, endpoints=[lossy], flags=["--timeout=1h"]), TIMED_OUT)
+            finally:
+                etcd.kill()
+        assert c.get("k") is None
