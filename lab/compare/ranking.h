@@ -51,8 +51,7 @@ void ranking_release(struct ranking *r);
 /* Errors of writing stay with `out`. */
 void ranking_text(const struct ranking *r, FILE *out, uint32_t width, bool colour);
 
-/* Writes members of an object: "verdicts" with these tables, "matches" with those that have
- * Multi-Paxos as their reference, "differences" with a line on each of the latter, and "method". */
+/* Writes members of an object: "verdicts" with these tables, and "method". */
 void ranking_json(const struct ranking *r, struct json *j);
 
 #endif
