@@ -65,6 +65,12 @@ def test_steps_name_sites_and_only_the_nodes_that_restart():
     ], story
 
 
+def test_the_end_of_one_partition_does_not_claim_to_heal_another():
+    steps = "at 2s partition 1 | rest for 1s\nat 2500ms partition 2 | rest\nat 4s heal\n"
+    story, _ = run("nodes 5\nlength 5s\nclients 2 probes on\n" + steps, "-e", "raft")
+    assert "3.000s  end of a partition\n" in story and "4.000s  heal: links of all nodes\n" in story, story
+
+
 def test_a_long_course_leads_up_to_its_longest_pause():
     steps = "".join(f"at {second}s crash follower for 300ms\n" for second in range(2, 12))
     story, _ = run("length 14s\nclients 2 probes on\n" + steps + "at 12s pause all for 1s\n", "-e", "raft")
