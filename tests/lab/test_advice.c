@@ -40,6 +40,9 @@ TEST(test_advice_follows_the_results)
     struct advice_row rows[ROWS];
     memcpy(rows, EVEN, sizeof rows);
     expect_advice(rows, "");
+    rows[OTHER_PUT].means[1] = 3;
+    expect_advice(rows, "In some rows, the runs vary too much to rank A and B by median put.");
+    rows[OTHER_PUT].means[1] = 6;
     rows[PUT].means[1] = 50;
     expect_advice(rows, "Choose B over A for faster puts with a cut.");
     rows[OTHER_PUT].means[1] = 3;
@@ -58,8 +61,8 @@ TEST(test_advice_never_rests_on_a_contradicted_measure)
     rows[PAUSE].means[0] = 600 * MS;
     expect_advice(rows, "Choose B over A for shorter pauses with a cut.");
     rows[CALLS].means[1] = 10;
-    expect_advice(rows, "With a cut, A has 10.0 times as many answered calls, but B has shorter "
-                        "pauses.");
+    expect_advice(rows, "With a cut, there is a trade-off: A has 10.0 times as many answered "
+                        "calls, but B has shorter pauses.");
     rows[CALLS].shown = false;
     expect_advice(rows, "With a cut, A has perhaps 10.0 times as many answered calls, "
                         "but B has shorter pauses.");
@@ -135,13 +138,16 @@ TEST(test_advice_covers_the_gets_and_the_tail)
     };
     expect_advice(rows, "The runs vary too much to rank A and B by p99 put or median get.");
     rows[2].shown = rows[3].shown = true;
-    expect_advice(rows, "In \"s\", A has faster gets, but B has a lower p99 of puts. That is a "
-                        "trade-off.");
+    expect_advice(rows, "In \"s\", there is a trade-off: A has faster gets, but B has a lower p99 "
+                        "of puts.");
+    rows[3].shown = false; /* A lead that may be chance makes no trade-off. */
+    expect_advice(rows, "In \"s\", A has perhaps faster gets, but B has a lower p99 of puts.");
+    rows[3].shown = true;
     for (uint32_t i = 0; i < ROWS; i++) {
         rows[i].situation.kind = SITUATION_PLAIN; /* The standard screen lacks these columns. */
     }
-    expect_advice(rows, "With s, A has faster gets (13.0 against 20.0 ms), but B has a lower p99 "
-                        "of puts (81.0 against 114.0 ms).");
+    expect_advice(rows, "With s, there is a trade-off: A has faster gets (13.0 against 20.0 ms), "
+                        "but B has a lower p99 of puts (81.0 against 114.0 ms).");
     rows[1] = (struct advice_row) {rows[1].situation, {20 * MS, 10 * MS}, true};
     rows[3].shown = false;
     expect_advice(rows, "Choose B over A for faster puts with s.");
