@@ -373,7 +373,7 @@ TEST(test_calibration_slow_cluster_is_not_down)
 {
     static const char *const slow[] = {"disk log 30ms", "disk log 300ms", "network delay 60ms"};
     for (unsigned i = 0; i < 18; i++) {
-        play(ENGINES[i % 3], 3 + 2 * (i % 2), "length 20s warm-up 8s\n%s\nclients 0\nat 5s crash 3",
+        play(ENGINES[i % 3], 3 + 2 * (i % 2), "length 20s warm-up 8s\n%s\nclients 1\nat 5s crash 3",
              slow[i / 6]);
         expect_between(MEASURE_DOWN, 0, 0);
     }

@@ -54,7 +54,7 @@ def test_commands_take_renewed_files_and_keep_the_old_ones_until_then():
         install("old", "node", "client")
         c[1].start()
         wait_for(lambda: synod("put", "k", "v", *flags("old")).returncode == OK, "a put")
-        assert synod("put", "e/leader", "v", *flags("old")).returncode == OK
+        assert synod("put", "e/leader", "v", "--ttl", "1h", *flags("old")).returncode == OK
         lease = synod("lease", "grant", "30", *flags("old")).stdout.split()[1].decode()
         for number, command in enumerate(COMMANDS):
             log = top / f"command{number}.txt"
