@@ -45,7 +45,7 @@ BIN := $(if $(filter release,$(BUILD)),build,$(OUT))
 
 VERSION := $(shell sed -n 's/.* SYNOD_VERSION "\(.*\)"/\1/p' base/version.h)
 
-FOLDERS := kv net proto consensus base
+FOLDERS := tools kv net proto consensus base
 # $(call below,FOLDERS,PATTERN): the files that match, in these folders and two levels below them.
 below = $(wildcard $(foreach folder,$1,$(folder)/$2 $(folder)/*/$2 $(folder)/*/*/$2))
 

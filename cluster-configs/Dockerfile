@@ -10,6 +10,7 @@ COPY mk mk
 COPY base base
 COPY consensus consensus
 COPY kv kv
+COPY tools tools
 COPY net net
 COPY proto proto
 RUN make -j"$(nproc)" build/synod

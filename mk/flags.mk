@@ -67,7 +67,7 @@ LIBS = -Wl,--as-needed $(PKG_LIBS) $(LEVELDB_LIBS) $(NCURSES_LIBS) -lcrypt -lm
 SMALL_TESTS_release := -O0 -U_FORTIFY_SOURCE
 SMALL_TESTS_asan := -O0
 NO_GEN := base/% consensus/% net/% kv/disk/% kv/index/% kv/membership/% kv/replica/% \
-          kv/admission/% kv/datadir/% kv/server/% kv/offline/% kv/config/%
+          kv/admission/% kv/datadir/% kv/server/% tools/offline/% kv/config/%
 flags_for = $(COMMON_FLAGS) $(WARNINGS) \
             $(if $(filter base/% consensus/%,$1),,$(PKG_CFLAGS)) \
             $(if $(filter tests/unit/% tests/paper/%,$1),$(SMALL_TESTS_$(BUILD))) \

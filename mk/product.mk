@@ -1,13 +1,13 @@
 # The programs synod and synod-bench, and one archive for each of FOLDERS.
 
-MAINS := kv/main.c kv/bench/bench_main.c lab/main.c
+MAINS := tools/main.c tools/bench/bench_main.c lab/main.c
 PROTOS := $(wildcard proto/*.proto)
 GEN_C := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 GEN_H := $(PROTOS:%.proto=$(GEN)/%.pb-c.h)
 
 # The build for libFuzzer leaves out what no fuzz target calls: half of the lines.
-UNUSED_fuzz := kv/bench/% kv/client/% kv/config/cli_options.c \
-               $(filter-out %/key_lines.c %/terminal.c,$(call below,kv/cli,*.c)) \
+UNUSED_fuzz := tools/bench/% tools/client/% kv/config/cli_options.c \
+               $(filter-out %/key_lines.c %/terminal.c,$(call below,tools/cli,*.c)) \
                $(filter-out lab/sim/disk% lab/support/%,$(call below,lab,*.c))
 LEFT_OUT := $(MAINS) $(UNUSED_$(BUILD))
 
@@ -23,8 +23,8 @@ EMBED_live_script := $(addprefix kv/api/http/page/,text.js cluster.js picture.js
 LIBRARIES := $(FOLDERS:%=$(OUT)/lib%.a)
 PROGRAMS := $(BIN)/synod $(BIN)/synod-bench $(BIN)/synod-sim
 
-$(BIN)/synod: $(OBJ)/kv/main.o $(LIBRARIES)
-$(BIN)/synod-bench: $(OBJ)/kv/bench/bench_main.o $(LIBRARIES)
+$(BIN)/synod: $(OBJ)/tools/main.o $(LIBRARIES)
+$(BIN)/synod-bench: $(OBJ)/tools/bench/bench_main.o $(LIBRARIES)
 
 # From version 1.5.1 on, protoc-c calls itself deprecated. It runs only where protoc is missing.
 $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto

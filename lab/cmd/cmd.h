@@ -14,7 +14,7 @@
 
 #include "base/buf.h"
 #include "base/text/json.h"
-#include "kv/cli/frame/command.h"
+#include "tools/cli/frame/command.h"
 #include "lab/scenario/scenario.h"
 #include "lab/scenario/swarm.h"
 

@@ -9,8 +9,8 @@
 #include <uv.h>
 
 #include "base/mem.h"
-#include "kv/cli/cluster/resolver.h"
-#include "kv/client/cli_login.h"
+#include "tools/cli/cluster/resolver.h"
+#include "tools/client/cli_login.h"
 #include "lab/cmd/cmd.h"
 #include "lab/page/table.h"
 #include "lab/verify/verify_show.h"

@@ -7,7 +7,7 @@
  *     d = diagram_new(log, &options);       what is to be seen, and in which window of time
  *     diagram_json(d, j) or diagram_text(d, file)
  *
- * Not here: running (cmd_show.c), and what a real trace needs too (kv/cli/trace/diagram_view.h).
+ * Not here: running (cmd_show.c), and what a real trace needs too (tools/cli/trace/diagram_view.h).
  * Lane 0 is that of the clients, lane n that of node n.
  */
 #ifndef SYNOD_LAB_PAGE_DIAGRAM_H
@@ -16,7 +16,7 @@
 #include <stdio.h>
 
 #include "base/text/json.h"
-#include "kv/cli/trace/diagram_view.h"
+#include "tools/cli/trace/diagram_view.h"
 #include "lab/sim/sim.h"
 
 /* What happened, as recorded. */

@@ -7,7 +7,7 @@
 
 #include "consensus/raft/raft_messages.h"
 #include "consensus/roles/paxos_messages.h"
-#include "kv/cli/trace/beats.h"
+#include "tools/cli/trace/beats.h"
 #include "lab/support/own_engine.h"
 
 static bool is_heartbeat(uint8_t type)

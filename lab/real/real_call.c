@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/state/request.h"
 #include "lab/support/api_make.h"
 #include "net/http/grpc.h"

@@ -1,5 +1,5 @@
 /*
- * real_call.h - calls of a run's clients to real nodes, by the client library (kv/client).
+ * real_call.h - calls of a run's clients to real nodes, by the client library (tools/client).
  *
  * Each client has a connection to each node. With the chance `retry` a call that is not bound to
  * its node goes by a client of the library that repeats it at other nodes, under the name of its

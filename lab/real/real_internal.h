@@ -15,7 +15,7 @@
 
 #include "base/arena.h"
 #include "base/rng.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/server/ticket.h"
 #include "lab/real/etcd/etcd.h"
 #include "lab/real/etcd/etcd_revisions.h"

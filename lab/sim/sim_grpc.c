@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "kv/api/api_error.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "lab/sim/flood_model.h"
 #include "lab/sim/sim_pipe.h"
 #include "lab/support/api_make.h"

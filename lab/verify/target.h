@@ -8,7 +8,7 @@
 #ifndef SYNOD_LAB_VERIFY_TARGET_H
 #define SYNOD_LAB_VERIFY_TARGET_H
 
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "lab/run/run.h"
 
 enum {

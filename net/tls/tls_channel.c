@@ -223,7 +223,7 @@ static int refuse_plain(struct tls_channel *c, struct bytes in)
                               sizeof TLS_ONLY));
         return broke(c, PLAIN_REASON);
     }
-    /* SETTINGS, their answer, and a frame of a private type that only kv/client looks at. */
+    /* SETTINGS, their answer, and a frame of a private type that only tools/client looks at. */
     frame_append(c, "\x04\x00", none, bytes_str(""));
     frame_append(c, "\x04\x01", none, bytes_str(""));
     frame_append(c, "\xf0\x00", none, bytes_str(TLS_ONLY));

@@ -33,7 +33,7 @@ LIBRARIES = (
 def folders_of_functions():
     objects = os.path.join(ROOT, "build", "release", "obj")
     paths = [p for p in glob.glob("**/*.o", root_dir=objects, recursive=True)
-             if not p.startswith(("lab/", "tests/", "kv/bench/", "kv/cli", "gen/"))]
+             if not p.startswith(("lab/", "tests/", "tools/bench/", "tools/cli", "gen/"))]
     table = subprocess.check_output(["nm", "-A", "--defined-only", *paths], cwd=objects, text=True)
     return {name: folder for folder, name in re.findall(r"^(kv/\w+|\w+)/\S+ [tT] (\S+)$", table, re.M)}
 

@@ -6,7 +6,7 @@ import sys
 
 from usage import check_usage
 
-FOLDERS = ("base", "consensus", "proto", "net", "kv", "lab", "tests")
+FOLDERS = ("base", "consensus", "proto", "net", "kv", "tools", "lab", "tests")
 NOT_CODE = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'""", re.S)
 
 

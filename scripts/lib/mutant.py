@@ -69,7 +69,7 @@ class Mutant:
         self.scenario = fields.get("scenario")
         self.folder = os.path.join(TOP, "build", "mutants", name)
         self.by_pytest = (self.test or "").endswith(".py")
-        self.main = "kv/main" if self.by_pytest else self.test
+        self.main = "tools/main" if self.by_pytest else self.test
         self.program = f"build/mutants/{name}/{os.path.basename(self.main or 'synod-sim')}"
         engines = fields.get("engines", "all").split(",")
         self.engines = ENGINES if engines == ["all"] else engines

@@ -19,7 +19,7 @@
 #include "base/rng.h"
 #include "base/spare.h"
 #include "kv/api/api.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "lab/support/api_make.h"
 #include "lab/support/test_signer.h"
 #include "proto/pb.h"

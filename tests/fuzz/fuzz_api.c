@@ -8,7 +8,7 @@
  */
 #include "tests/fuzz/fuzz.h"
 
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "lab/support/api_make.h"
 #include "proto/election.pb-c.h"
 #include "proto/lock.pb-c.h"

@@ -15,7 +15,7 @@
 
 #include "base/enc.h"
 #include "base/mem.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/test_api.h"

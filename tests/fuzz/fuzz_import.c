@@ -7,7 +7,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "base/assert.h"
-#include "kv/cli/transfer/key_lines.h"
+#include "tools/cli/transfer/key_lines.h"
 #include "proto/rpc.pb-c.h"
 
 static int import(struct bytes text, key_line_fn *fn, void *ctx)

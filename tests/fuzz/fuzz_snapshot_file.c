@@ -12,7 +12,7 @@
 
 #include "base/assert.h"
 #include "kv/datadir/node_data.h"
-#include "kv/offline/snapshot_file.h"
+#include "tools/offline/snapshot_file.h"
 #include "tests/support/damaged_rows.h"
 
 /* Without the checksum. */

@@ -9,7 +9,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "kv/api/api_call.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/state/auth/auth.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/auth_make.h"

@@ -6,8 +6,8 @@
 #define SYNOD_TESTS_SUPPORT_ARCHIVE_MAKER_H
 
 #include "consensus/value.h"
-#include "kv/offline/archive/archive_writer.h"
-#include "kv/offline/archive/past.h"
+#include "tools/offline/archive/archive_writer.h"
+#include "tools/offline/archive/past.h"
 #include "tests/support/tempdir.h"
 
 struct archive_maker {

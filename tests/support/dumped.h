@@ -5,7 +5,7 @@
 #define SYNOD_TESTS_SUPPORT_DUMPED_H
 
 #include "base/error.h"
-#include "kv/offline/dump.h"
+#include "tools/offline/dump.h"
 
 static inline bool dumped_drop(void *lines_left, struct bytes line)
 {

@@ -7,7 +7,7 @@
 #ifndef SYNOD_TESTS_SUPPORT_HELD_CALLS_H
 #define SYNOD_TESTS_SUPPORT_HELD_CALLS_H
 
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "net/http/grpc.h"
 #include "proto/refusal.h"
 #include "tests/support/fake_etcd.h"

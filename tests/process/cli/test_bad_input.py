@@ -1,6 +1,6 @@
 # run-tests: sanitized
 """What people, configurations and strangers on the network get wrong: each mistake is one clear
-line that names the remedy and the right exit code (kv/cli/cli.h), and nothing that arrives on a port
+line that names the remedy and the right exit code (tools/cli/cli.h), and nothing that arrives on a port
 harms a node or its other clients.
 """
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "kv/api/api_internal.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/watch/watch.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/auth_make.h"

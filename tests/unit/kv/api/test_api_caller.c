@@ -5,7 +5,7 @@
 #include <openssl/evp.h>
 
 #include "kv/api/api_internal.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/datadir/node_data.h"
 #include "kv/state/auth/auth.h"
 #include "proto/live.pb-c.h"

@@ -10,7 +10,7 @@
 #include "base/enc.h"
 #include "base/mem.h"
 #include "kv/api/api_internal.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/replica/replica_defaults.h"
 #include "lab/support/api_make.h"
 #include "proto/pb.h"

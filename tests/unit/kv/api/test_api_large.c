@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"

@@ -1,7 +1,7 @@
 /*
  * test_api_lock.c - races of the Lock and Election services (K6). tests/clients has their answers.
  */
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/watch/watch.h"
 #include "lab/support/api_make.h"
 #include "proto/election.pb-c.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/datadir/node_data.h"
 #include "kv/state/rows.h"
 #include "lab/support/api_make.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "kv/api/api_internal.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/replica/replica_defaults.h"
 #include "lab/support/api_make.h"
 #include "proto/lock.pb-c.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/diag.h"
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "lab/support/api_make.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/test.h"

@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/watch/watch.h"
 #include "lab/support/api_make.h"
 #include "proto/health.pb-c.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "kv/client/client.h"
+#include "tools/client/client.h"
 #include "kv/datadir/node_data.h"
 #include "kv/replica/replica_internal.h"
 #include "kv/state/state_stream.h"

@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/api/snapshot_head.h"
-#include "kv/offline/snapshot_sink.h"
+#include "tools/offline/snapshot_sink.h"
 #include "tests/support/test.h"
 #include "tests/support/test_state.h"
 

@@ -1,0 +1,18 @@
+/*
+ * excerpt.h - keys and values in quotes, for one line that cannot steer a terminal.
+ */
+#ifndef SYNOD_TOOLS_CLI_REVERT_EXCERPT_H
+#define SYNOD_TOOLS_CLI_REVERT_EXCERPT_H
+
+#include "base/buf.h"
+
+/* Appends the whole key. */
+void excerpt_key(struct buf *out, struct bytes key);
+
+/* Appends the start of the value, and its size if that is not all of it. */
+void excerpt_value(struct buf *out, struct bytes value);
+
+/* Appends "A" -> "B". Long values are shown from just before their first difference. */
+void excerpt_change(struct buf *out, struct bytes from, struct bytes to);
+
+#endif

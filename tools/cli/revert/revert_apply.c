@@ -1,0 +1,420 @@
+/*
+ * revert_apply.c - see revert_apply.h.
+ */
+#include "tools/cli/revert/revert_apply.h"
+
+#include <inttypes.h>
+
+#include "base/mem.h"
+#include "base/text/json.h"
+#include "base/text/text.h"
+#include "tools/cli/archive/cli_archive.h"
+#include "tools/cli/one_cluster.h"
+#include "tools/cli/revert/deletions.h"
+#include "tools/cli/revert/excerpt.h"
+#include "proto/pb.h"
+#include "proto/rpc.pb-c.h"
+
+enum {
+    BATCH_STEPS_MAX = 100, /* by default, a transaction and one nested in it have 128 operations */
+    BATCH_BYTES = 512 * 1024,
+    ARENA_CHUNK = 64 * 1024,
+    NO_REVISION = -1, /* no key has it, so a step that expects it writes nothing */
+};
+
+enum outcome {
+    DONE,
+    LEASE_KEPT,
+    DETACHED, /* These three write the key. */
+    RESTORED,
+    LEASE_ENDED,
+    CHANGED,
+    CHANGED_SINCE,
+    TOO_LARGE,
+    DENIED,
+    OUTCOMES
+};
+
+static const struct {
+    const char *name; /* in JSON */
+    const char *text;
+} outcomes[OUTCOMES] = {
+    [DONE] = {"reverted", ""},
+    [LEASE_KEPT] = {"lease_kept", " with its current lease, because the old one has ended"},
+    [DETACHED] = {"detached", " without its lease, which has ended"},
+    [RESTORED] = {"already_restored", ""},
+    [LEASE_ENDED] = {"lease_ended", ": its lease has ended"},
+    [CHANGED] = {"changed", ": it changed while this command ran"},
+    [CHANGED_SINCE] = {"changed_since", ": it has changed since"},
+    [TOO_LARGE] = {"too_large", ": the value is too large for a transaction"},
+    [DENIED] = {"denied", ": this user may not write it, or another key of its lease"},
+};
+
+static const char *const actions[] = {
+    [REVERT_CREATE] = "create",
+    [REVERT_UPDATE] = "update",
+    [REVERT_DELETE] = "delete",
+};
+
+struct applier {
+    struct cli *cli;
+    const struct revert_request *request;
+    struct deletions deletions;
+    struct revert_step batch[BATCH_STEPS_MAX];
+    size_t count;
+    size_t bytes;
+    struct arena arena; /* the keys and values of the batch */
+    uint64_t counts[OUTCOMES];
+    struct json json;
+    int code; /* the exit code of the failure that has ended the work */
+};
+
+/* The messages of one step's transaction. */
+struct guarded {
+    Api__Compare compare;
+    Api__Compare *compares[1];
+    Api__PutRequest put;
+    Api__DeleteRangeRequest del;
+    Api__RequestOp write;
+    Api__RequestOp *writes[1];
+    Api__TxnRequest txn;
+    Api__RequestOp op;
+};
+
+static void print_values(struct buf *out, const struct revert_step *s)
+{
+    switch (s->action) {
+    case REVERT_CREATE:
+        text_add(out, " = ");
+        excerpt_value(out, s->value);
+        break;
+    case REVERT_UPDATE:
+        text_add(out, ": ");
+        excerpt_change(out, s->replaced, s->value);
+        break;
+    case REVERT_DELETE:
+        text_add(out, ", now ");
+        excerpt_value(out, s->replaced);
+        break;
+    }
+    if (s->lease != 0 && !s->lease_ended) {
+        text_add(out, " with a lease");
+    } else if (s->lease == 0 && s->live_lease != 0) {
+        text_add(out, " without a lease");
+    }
+}
+
+static void report(struct applier *a, const struct revert_step *s, enum outcome outcome)
+{
+    struct json *j = &a->json;
+    const bool writes = outcome <= DETACHED;
+    const bool shows_values = writes && !a->request->write;
+    a->counts[outcome]++;
+    if (a->cli->json) {
+        json_begin_object(j, NULL);
+        json_base64(j, "key", s->key);
+        json_text(j, "action", bytes_str(actions[s->action]));
+        json_text(j, "outcome", bytes_str(outcomes[outcome].name));
+        if (shows_values && s->action != REVERT_CREATE) {
+            json_base64(j, "current_value", s->replaced);
+        }
+        if (shows_values && s->action != REVERT_DELETE) {
+            json_base64(j, "value", s->value);
+        }
+        json_end_object(j);
+        return;
+    }
+    if (outcome == RESTORED) {
+        return; /* The summary counts these. */
+    }
+    cli_print(a->cli, "%-7s", writes ? actions[s->action] : "skip");
+    excerpt_key(j->out, s->key);
+    if (shows_values) {
+        print_values(j->out, s);
+    }
+    cli_print(a->cli, "%s", outcomes[outcome].text);
+    if (outcome == CHANGED_SINCE && s->changed_at != 0) {
+        cli_print(a->cli, ", last in revision %" PRId64, s->changed_at);
+    } else if (outcome == CHANGED_SINCE) {
+        cli_print(a->cli, ", and was deleted");
+    }
+    cli_print(a->cli, "\n");
+}
+
+static enum outcome success_of(const struct revert_step *s)
+{
+    return !s->lease_ended ? DONE : s->live_lease != 0 ? LEASE_KEPT : DETACHED;
+}
+
+static uint64_t successes(const struct applier *a)
+{
+    return a->counts[DONE] + a->counts[LEASE_KEPT] + a->counts[DETACHED];
+}
+
+static Api__RequestOp *guard(struct guarded *g, const struct revert_step *s, bool write)
+{
+    *g = (struct guarded) {API__COMPARE__INIT,     {&g->compare},
+                           API__PUT_REQUEST__INIT, API__DELETE_RANGE_REQUEST__INIT,
+                           API__REQUEST_OP__INIT,  {&g->write},
+                           API__TXN_REQUEST__INIT, API__REQUEST_OP__INIT};
+    g->compare.key = g->put.key = g->del.key = PB_DATA(s->key);
+    g->compare.target = API__COMPARE__COMPARE_TARGET__MOD;
+    g->compare.target_union_case = API__COMPARE__TARGET_UNION_MOD_REVISION;
+    g->compare.mod_revision = write ? s->seen : NO_REVISION;
+    if (s->action == REVERT_DELETE) {
+        g->write.request_case = API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+        g->write.request_delete_range = &g->del;
+    } else {
+        if (write) {
+            g->put.value = PB_DATA(s->value);
+        }
+        g->put.lease = s->lease_ended ? s->live_lease : s->lease;
+        g->write.request_case = API__REQUEST_OP__REQUEST_REQUEST_PUT;
+        g->write.request_put = &g->put;
+    }
+    g->txn.compare = g->compares;
+    g->txn.success = g->writes;
+    g->txn.n_compare = g->txn.n_success = 1;
+    g->op.request_case = API__REQUEST_OP__REQUEST_REQUEST_TXN;
+    g->op.request_txn = &g->txn;
+    return &g->op;
+}
+
+/* Sends the steps as one transaction. Returns false if that has failed. */
+static bool send_steps(struct applier *a, const struct revert_step *steps, size_t count,
+                       struct client_result *ret_result)
+{
+    const struct client_request call = {.path = CLIENT_TXN,
+                                        .write = true,
+                                        .timeout_ms = a->cli->timeout_ms,
+                                        .endpoint = CLIENT_ANY};
+    struct guarded guarded[BATCH_STEPS_MAX];
+    Api__RequestOp *ops[BATCH_STEPS_MAX];
+    Api__TxnRequest txn = API__TXN_REQUEST__INIT;
+    for (size_t i = 0; i < count; i++) {
+        ops[i] = guard(&guarded[i], &steps[i], a->request->write);
+    }
+    txn.success = ops;
+    txn.n_success = count;
+    *ret_result = cli_try(a->cli, call, &txn.base);
+    const Api__TxnResponse *answer = cli_decode(a->cli, ret_result, &api__txn_response__descriptor);
+    const Api__ResponseHeader *header = answer == NULL ? NULL : answer->header;
+    if (!one_cluster_stays(a->cli, header, a->request->write, ret_result) || answer == NULL ||
+        answer->n_responses != count) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const Api__ResponseOp *r = answer->responses[i];
+        const bool written = r->response_case == API__RESPONSE_OP__RESPONSE_RESPONSE_TXN &&
+                             r->response_txn->succeeded;
+        report(a, &steps[i], written || !a->request->write ? success_of(&steps[i]) : CHANGED);
+    }
+    return true;
+}
+
+/* A missing key looks unchanged to a transaction even if it was created and deleted meanwhile. So
+ * this takes the keys out of the batch whose deletion the watch has shown. */
+static void skip_deleted_keys(struct applier *a)
+{
+    bool creates = false;
+    for (size_t i = 0; i < a->count; i++) {
+        creates = creates || a->batch[i].action == REVERT_CREATE;
+    }
+    if (creates && a->code == CLI_OK) {
+        a->code = deletions_catch_up(&a->deletions);
+    }
+    size_t kept = 0;
+    for (size_t i = 0; i < a->count; i++) {
+        struct revert_step *s = &a->batch[i];
+        if (deletions_pass(&a->deletions, s->key)) {
+            s->changed_at = 0;
+            report(a, s, a->request->undone != 0 ? CHANGED_SINCE : CHANGED);
+        } else {
+            a->batch[kept++] = *s;
+        }
+    }
+    a->count = kept;
+}
+
+/* Reports the failure of these steps, and returns the exit code. */
+static int fail(struct applier *a, const struct revert_step *steps, size_t count,
+                const struct client_result *result)
+{
+    enum { KEY_SHOWN_MAX = 200 };
+    struct buf *error = &a->cli->error;
+    cli_flush(a->cli);
+    if (result->cause == ERR_MISMATCH && result->unknown) {
+        const struct bytes key = steps[0].key;
+        text_add(error, "stopped after %" PRIu64 " keys, and the next %zu, from ", successes(a),
+                 count);
+        excerpt_key(error, bytes_of(key.data, u64_min(key.size, KEY_SHOWN_MAX)));
+        text_add(error, " on, may have been changed in another cluster: ");
+    } else if (a->request->write) {
+        text_add(error,
+                 "stopped after %" PRIu64 " keys; run it again for the rest: ", successes(a));
+    }
+    return cli_fail_result(a->cli, result);
+}
+
+/* A batch that the cluster refuses for its size, a permission or a lease that has just ended goes
+ * out again in halves, until the step that is to blame stands alone. */
+static void write_batch(struct applier *a)
+{
+    if (a->request->write || a->request->undone != 0) {
+        skip_deleted_keys(a);
+    }
+    size_t width = a->count;
+    for (size_t at = 0; at < a->count && a->code == CLI_OK;) {
+        struct revert_step *s = &a->batch[at];
+        struct client_result result;
+        width = u64_min(width, a->count - at);
+        if (send_steps(a, s, width, &result)) {
+            at += width;
+            continue;
+        }
+        const bool ended = result.cause == ERR_LEASE_NOT_FOUND;
+        const bool large = result.cause == ERR_REQUEST_TOO_LARGE || result.cause == ERR_TOO_LARGE ||
+                           result.cause == ERR_ANSWER_TOO_LARGE;
+        const bool denied = result.cause == ERR_PERMISSION;
+        const bool many = result.cause == ERR_TOO_MANY_OPS;
+        if (!a->request->write && result.cause == ERR_NO_SPACE_QUOTA) {
+            for (; width > 0; width--, at++) { /* a full cluster still gets its preview */
+                report(a, &a->batch[at], success_of(&a->batch[at]));
+            }
+            width = a->count;
+        } else if (width > 1 && (ended || large || denied || many)) {
+            width /= 2;
+        } else if (ended && a->request->detach && !s->lease_ended) {
+            s->lease_ended = true;
+        } else if (ended || large || denied) {
+            report(a, s, ended ? LEASE_ENDED : large ? TOO_LARGE : DENIED);
+            at++;
+        } else {
+            a->code = fail(a, s, width, &result);
+        }
+    }
+    a->count = a->bytes = 0;
+    arena_reset(&a->arena);
+    cli_flush(a->cli);
+}
+
+/* A snapshot_row_fn that takes the next step of the plan. */
+static int take_step(void *ctx, struct bytes place, struct bytes row)
+{
+    struct applier *a = ctx;
+    (void) place;
+    if (a->count == BATCH_STEPS_MAX || a->bytes + row.size > BATCH_BYTES) {
+        write_batch(a);
+    }
+    if (a->code != CLI_OK) {
+        return ERR_CLOSED;
+    }
+    const struct revert_step step = revert_step_of(arena_copy(&a->arena, row));
+    a->bytes += row.size;
+    if (step.since != SINCE_UNTOUCHED) {
+        report(a, &step, step.since == SINCE_RESTORED ? RESTORED : CHANGED_SINCE);
+    } else if (step.lease_ended && !a->request->detach) {
+        report(a, &step, LEASE_ENDED);
+    } else {
+        a->batch[a->count++] = step;
+    }
+    return OK;
+}
+
+static uint64_t skips(const struct applier *a)
+{
+    return a->counts[LEASE_ENDED] + a->counts[CHANGED] + a->counts[CHANGED_SINCE] +
+           a->counts[TOO_LARGE] + a->counts[DENIED];
+}
+
+static void print_summary(const struct applier *a)
+{
+    const struct revert_request *r = a->request;
+    const uint64_t done = successes(a);
+    const char *keys = cli_format(a->cli, "%" PRIu64 " key%s", done, done == 1 ? "" : "s");
+    const int64_t before = r->range->revision;
+    if (r->undone == 0) {
+        cli_print(a->cli, "%s %s to revision %" PRId64, r->write ? "reverted" : "would revert",
+                  keys, before);
+    } else {
+        const char *from =
+            before + 1 < r->undone ? cli_format(a->cli, "s %" PRId64 "-", before + 1) : " ";
+        cli_print(a->cli, "%s revision%s%" PRId64 " for %s", r->write ? "undid" : "would undo",
+                  from, r->undone, keys);
+    }
+    if (skips(a) > 0) {
+        cli_print(a->cli, ", and skip%s %" PRIu64, r->write ? "ped" : "", skips(a));
+    }
+    if (a->counts[RESTORED] > 0) {
+        cli_print(a->cli, "; %" PRIu64 " already had the old state", a->counts[RESTORED]);
+    }
+    cli_print(a->cli, "%s\n", r->write || done == 0 ? "" : "; add --yes to do it");
+    if (r->undone == 0 && done + skips(a) == 0 && r->range->range_end.len == 0) {
+        cli_print(a->cli, "To revert all keys that begin with this one, add --prefix.\n");
+    }
+    if (a->counts[LEASE_ENDED] > 0) {
+        cli_print(a->cli, "With --detach, keys whose lease has ended come back without a lease.\n");
+    }
+}
+
+static int exit_code(const struct applier *a)
+{
+    if (a->code != CLI_OK) {
+        return a->code;
+    }
+    if (a->counts[TOO_LARGE] + a->counts[DENIED] > 0) {
+        return CLI_REFUSED;
+    }
+    if (a->request->undone != 0) {
+        return skips(a) > 0 ? CLI_NOT_MET : CLI_OK;
+    }
+    return a->counts[CHANGED] > 0 ? CLI_REFUSED : CLI_OK;
+}
+
+static int apply_plan(struct cli *cli, const struct revert_request *request,
+                      struct record_file *plan)
+{
+    struct applier a = {.cli = cli, .request = request, .json.out = &cli->out};
+    const bool undo = request->undone != 0;
+    deletions_init(&a.deletions,
+                   (struct event_reader) {.cli = cli,
+                                          .key = PB_BYTES(request->range->key),
+                                          .range_end = PB_BYTES(request->range->range_end),
+                                          .revision = undo ? request->undone : request->now,
+                                          .exact = undo});
+    arena_init(&a.arena, ARENA_CHUNK, BATCH_BYTES);
+    if (cli->json) {
+        json_begin_object(&a.json, NULL);
+        json_i64(&a.json, "revision", request->range->revision);
+        json_bool(&a.json, "written", request->write);
+        json_begin_array(&a.json, "keys");
+    }
+    if (record_file_rows(plan, take_step, &a, &cli->failure) != OK && a.code == CLI_OK) {
+        a.code = cli_fail_error(cli, CLI_LOCAL);
+    }
+    write_batch(&a);
+    if (cli->json) {
+        json_end_array(&a.json);
+        json_end_object(&a.json);
+        cli_print(cli, "\n");
+    } else if (a.code == CLI_OK) {
+        print_summary(&a);
+    }
+    arena_release(&a.arena);
+    deletions_release(&a.deletions);
+    return exit_code(&a);
+}
+
+int revert_apply(struct cli *cli, const struct revert_request *request)
+{
+    struct record_file *plan = NULL;
+    if (record_file_new(cli_temporary_dir(cli), &plan, &cli->failure) != OK) {
+        return cli_fail_error(cli, CLI_LOCAL);
+    }
+    int code = revert_plan_make(cli, request, plan);
+    if (code == CLI_OK) {
+        code = apply_plan(cli, request, plan);
+    }
+    record_file_free(plan);
+    return code;
+}
