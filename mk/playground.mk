@@ -16,8 +16,7 @@ WASM_FLAGS = $(WASM_TARGET) -std=c11 -D_GNU_SOURCE -I. -Oz
 WASM_LINK = $(WASM_TARGET) -mexec-model=reactor -Wl,--strip-all,--stack-first,-z,stack-size=262144
 WASM_SRC := $(filter-out base/diag_stderr.c base/durable.c,$(SRC_base)) $(SRC_consensus) $(OWN_SRC) \
             kv/replica/message_trace.c kv/replica/core/replica_messages.c \
-            $(addprefix lab/support/,entries.c own_engine.c test_cluster.c \
-                                     test_cluster_check.c test_engine.c) \
+            $(addprefix lab/support/,entries.c own_engine.c) $(wildcard lab/small_cluster/*.c) \
             $(addprefix lab/play/play,.c _client.c _command.c _cost.c _frame.c _mutant.c _script.c \
                                       _tally.c _timer.c _wasm.c _words.c)
 WASM_OBJ := $(WASM_SRC:%.c=$(WASM)/obj/%.o)

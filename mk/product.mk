@@ -8,7 +8,7 @@ GEN_H := $(PROTOS:%.proto=$(GEN)/%.pb-c.h)
 # The build for libFuzzer leaves out what no fuzz target calls: half of the lines.
 UNUSED_fuzz := tools/bench/% tools/client/% kv/config/cli_options.c \
                $(filter-out %/key_lines.c %/terminal.c,$(call below,tools/cli,*.c)) \
-               $(filter-out lab/sim/disk% lab/support/%,$(call below,lab,*.c))
+               $(filter-out lab/sim/disk% lab/support/% lab/small_cluster/%,$(call below,lab,*.c))
 LEFT_OUT := $(MAINS) $(UNUSED_$(BUILD))
 
 $(foreach f,$(FOLDERS),$(eval SRC_$f := $(filter-out $(LEFT_OUT),$(call below,$f,*.c))))

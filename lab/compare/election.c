@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "lab/support/entries.h"
-#include "lab/support/test_cluster.h"
+#include "lab/small_cluster/test_cluster.h"
 
 enum {
     PREFIX = 4,           /* entries that all have */

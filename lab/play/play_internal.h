@@ -17,7 +17,7 @@
 #include "lab/play/play_tally.h"
 #include "lab/play/play_timer.h"
 #include "lab/play/play_words.h"
-#include "lab/support/test_cluster.h"
+#include "lab/small_cluster/test_cluster.h"
 
 enum {
     PLAY_TIME_MAX_US = 600 * 1000000,

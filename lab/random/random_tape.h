@@ -13,7 +13,7 @@
 
 #include "base/rng.h"
 #include "lab/random/random_run.h"
-#include "lab/support/test_engine.h"
+#include "lab/small_cluster/test_engine.h"
 
 /* These limits are so high that a story need not mention them. */
 enum { TAPE_NO_LIMIT_BYTES = 1 << 20, TAPE_NO_LIMIT_SLOTS = 4096, TAPE_NO_LIMIT_INFLIGHT = 64 };

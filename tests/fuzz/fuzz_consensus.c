@@ -17,7 +17,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "lab/support/entries.h"
-#include "lab/support/test_cluster.h"
+#include "lab/small_cluster/test_cluster.h"
 #include "proto/wire_peer.h"
 
 enum {

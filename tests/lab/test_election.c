@@ -6,7 +6,7 @@
 #include "base/buf.h"
 #include "lab/compare/election.h"
 #include "lab/support/entries.h"
-#include "lab/support/test_cluster.h"
+#include "lab/small_cluster/test_cluster.h"
 #include "proto/wire_peer.h"
 #include "tests/support/test.h"
 

@@ -17,7 +17,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "lab/support/test_cluster.h"
+#include "lab/small_cluster/test_cluster.h"
 #include "tests/support/test.h"
 
 enum { ELECTION_US = 100000 }; /* the election time-out */

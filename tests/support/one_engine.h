@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #include "lab/support/entries.h"
-#include "lab/support/test_engine.h"
+#include "lab/small_cluster/test_engine.h"
 #include "tests/support/test.h"
 
 static struct test_engine e;

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "lab/support/test_cluster_internal.h"
+#include "lab/small_cluster/test_cluster_internal.h"
 
 void test_cluster_fail(struct test_cluster *t, const char *property, const char *format, ...)
 {

@@ -1,10 +1,10 @@
 /*
  * test_cluster_internal.h - what the loop of a test cluster shows to its checks.
  */
-#ifndef SYNOD_LAB_SUPPORT_TEST_CLUSTER_INTERNAL_H
-#define SYNOD_LAB_SUPPORT_TEST_CLUSTER_INTERNAL_H
+#ifndef SYNOD_LAB_SMALL_CLUSTER_TEST_CLUSTER_INTERNAL_H
+#define SYNOD_LAB_SMALL_CLUSTER_TEST_CLUSTER_INTERNAL_H
 
-#include "lab/support/test_cluster.h"
+#include "lab/small_cluster/test_cluster.h"
 
 struct test_read {
     uint32_t node;

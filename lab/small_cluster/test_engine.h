@@ -5,8 +5,8 @@
  * sent to them. Several engines over a network are in test_cluster.h, the words in which most tests
  * speak in one_engine.h. No I/O, and no need of cmocka.
  */
-#ifndef SYNOD_LAB_SUPPORT_TEST_ENGINE_H
-#define SYNOD_LAB_SUPPORT_TEST_ENGINE_H
+#ifndef SYNOD_LAB_SMALL_CLUSTER_TEST_ENGINE_H
+#define SYNOD_LAB_SMALL_CLUSTER_TEST_ENGINE_H
 
 #include "consensus/consensus.h"
 

@@ -22,11 +22,11 @@
  * of what the sender's disk holds when it leaves), a read point below a slot that was known to be
  * chosen when it was asked for (R9), a commit index that moves back, two leaders of an epoch (R1).
  */
-#ifndef SYNOD_LAB_SUPPORT_TEST_CLUSTER_H
-#define SYNOD_LAB_SUPPORT_TEST_CLUSTER_H
+#ifndef SYNOD_LAB_SMALL_CLUSTER_TEST_CLUSTER_H
+#define SYNOD_LAB_SMALL_CLUSTER_TEST_CLUSTER_H
 
 #include "base/rng.h"
-#include "lab/support/test_engine.h"
+#include "lab/small_cluster/test_engine.h"
 
 enum { TEST_NODES_MAX = 9 };
 

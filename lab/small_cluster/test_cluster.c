@@ -4,7 +4,7 @@
  * One loop: the earliest of {message delivery, disk completion, link, deadline} happens, then the
  * node concerned is pumped. Ties go by order of creation, so a run is a function of its seed.
  */
-#include "lab/support/test_cluster.h"
+#include "lab/small_cluster/test_cluster.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +12,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "lab/support/entries.h"
-#include "lab/support/test_cluster_internal.h"
+#include "lab/small_cluster/test_cluster_internal.h"
 
 static struct test_node *node_of(const struct test_cluster *t, uint32_t node)
 {

@@ -1,7 +1,7 @@
 /*
  * test_engine.c - see test_engine.h.
  */
-#include "lab/support/test_engine.h"
+#include "lab/small_cluster/test_engine.h"
 
 #include <stdlib.h>
 #include <string.h>
