@@ -1,5 +1,5 @@
 /*
- * play.h - a live session of the playground: the server's engines on lab/small_cluster/test_cluster,
+ * play.h - a live session of the playground: the server's engines on lab/small_cluster,
  * driven by a script and seen through frames.
  *
  * A session is a function of its script. The same C runs in a browser (play_wasm.c, session.js) and

@@ -5,9 +5,9 @@
  * state that the condition was compared with.
  *
  * CLI_NOT_MET tells a script that it may try again, so the write must not have lost against a copy
- * of itself. The client's rules for retries ensure that (tools/client/client.h): etcd gets no second
- * copy while the first may have been applied, and Synod gives each copy the first one's response
- * for as long as it remembers the session. Never send the transaction again from here.
+ * of itself. The client's rules for retries ensure that (tools/client/client.h): etcd gets no
+ * second copy while the first may have been applied, and Synod gives each copy the first one's
+ * response for as long as it remembers the session. Never send the transaction again from here.
  */
 #ifndef SYNOD_TOOLS_CLI_KEYS_WRITE_IF_H
 #define SYNOD_TOOLS_CLI_KEYS_WRITE_IF_H
