@@ -11,7 +11,7 @@ import pytest
 from synod_cluster import ROOT
 
 NODE = "synod synod-bench shim_preload.so"
-PRODUCT = "libkv.a libnet.a libproto.a libconsensus.a libbase.a"
+PRODUCT = "libtools.a libkv.a libnet.a libproto.a libconsensus.a libbase.a"
 
 
 def output(*command: str) -> str:
