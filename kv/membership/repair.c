@@ -332,22 +332,18 @@ static uint64_t revision_reached(const struct merge *m, uint64_t revision)
 /* K4: clients may have seen revisions that no survivor knows. The clock is also above those of an
  * earlier repair or restore that no survivor has heard of. A later restore goes by the clock, too,
  * so the repair must not get ahead of it. But a clock that is behind the survivors proves nothing,
- * and then only a long leap is safe. A log with dated sessions needs TAG_LEAP in either case,
- * because that also skips the dates of lost writes. */
+ * and then only a long leap is safe. */
 static void append_raise(struct merge *m, const struct repair_options *o)
 {
     const uint64_t reached = revision_reached(m, o->revision);
-    const bool leaps = configuration_format(&m->repair->last) >= request_format(TAG_LEAP);
-    uint64_t target = o->leap_to;
-    if (leaps && o->clock > reached) {
-        target = o->clock;
+    const bool to_clock =
+        configuration_format(&m->repair->last) >= request_format(TAG_LEAP) && o->clock > reached;
+    if (to_clock) {
         m->repair->clock_awaited = u64_max(o->clock, reached + LEAP_REVISIONS);
-    } else if (leaps) {
-        target = u64_max(target, reached + RAISE_REVISIONS);
     }
     uint8_t request[1 + ENC_VARINT_MAX] = {1 << 3}; /* protobuf: field 1, a varint */
-    const size_t size = 1 + enc_put_varint(request + 1, target);
-    const struct command raise = {.tag = leaps ? TAG_LEAP : TAG_RAISE,
+    const size_t size = 1 + enc_put_varint(request + 1, to_clock ? o->clock : o->leap_to);
+    const struct command raise = {.tag = to_clock ? TAG_LEAP : TAG_RAISE,
                                   .payload = bytes_of(request, size)};
     struct value_builder builder;
     value_builder_init(&builder, 1, 1);

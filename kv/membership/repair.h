@@ -47,7 +47,7 @@ struct repair_options {
     uint64_t random;
     uint64_t revision; /* that the heir's state has */
     uint64_t clock;    /* the revision at which a restore would begin now */
-    uint64_t leap_to;  /* the target of a long leap, unless RAISE_REVISIONS leads further */
+    uint64_t leap_to;  /* the next revision of a TAG_RAISE, unless RAISE_REVISIONS leads further */
 };
 
 struct repair {

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/enc.h"
 #include "base/mem.h"
 #include "kv/membership/repair.h"
 #include "lab/scenario/swarm.h"
@@ -348,10 +347,7 @@ static void try_repair(bool fresh, bool for_real)
     if (count == 0) {
         return;
     }
-    const struct repair_options options = {
-        .signer = test_signer(&chosen[0]->key),
-        .random = 7,
-        .revision = (uint64_t) state_revision(chosen[0]->data.machine)};
+    const struct repair_options options = {.signer = test_signer(&chosen[0]->key), .random = 7};
     struct repair r;
     check_as_damaged(survivors, count, &options);
     int err = repair_plan(survivors, count, &options, &r);
@@ -452,13 +448,12 @@ TEST(test_repair_leaps_to_the_clock_only_in_format_6_and_if_that_is_ahead)
         uint16_t format;
         uint64_t clock;
         uint8_t tag;
-        uint64_t target;
         uint64_t awaited;
     } cases[] = {
-        {6, 5000000, TAG_LEAP, 5000000, 5000000},
-        {6, 103, TAG_LEAP, 103, 102 + LEAP_REVISIONS},
-        {6, 102, TAG_LEAP, 102 + RAISE_REVISIONS, 0},
-        {5, 5000000, TAG_RAISE, 0, 0},
+        {6, 5000000, TAG_LEAP, 5000000},
+        {6, 103, TAG_LEAP, 102 + LEAP_REVISIONS},
+        {6, 102, TAG_RAISE, 0},
+        {5, 5000000, TAG_RAISE, 0},
     };
     struct value *value = value_numbered(1, 32);
     struct entry log[] = {{1, 1, value}, {2, 1, value}, {3, 1, value}};
@@ -479,10 +474,6 @@ TEST(test_repair_leaps_to_the_clock_only_in_format_6_and_if_that_is_ahead)
         assert_ok(repair_plan(&heir, 1, &options, &r));
         assert_true(value_next(r.writes[0]->entries[1].value, &(size_t) {0}, &command));
         assert_int_equal(command.tag, cases[i].tag);
-        struct reader payload;
-        reader_init(&payload, command.payload);
-        (void) reader_u8(&payload); /* the number of the only field */
-        assert_int_equal(reader_varint(&payload), cases[i].target);
         assert_int_equal(r.clock_awaited, cases[i].awaited);
         repair_release(&r);
     }

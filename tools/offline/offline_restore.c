@@ -14,6 +14,7 @@
 #include "base/durable.h"
 #include "base/enc.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "kv/datadir/layout.h"
 #include "kv/datadir/state_folder.h"
 #include "kv/disk/store_dir.h"
@@ -21,6 +22,7 @@
 #include "tools/offline/offline.h"
 #include "tools/offline/snapshot_file.h"
 #include "kv/state/rows.h"
+#include "kv/state/session/session.h"
 
 enum { CHUNK_BYTES = 4 << 20 }; /* each costs a few syncs */
 
@@ -31,6 +33,7 @@ struct restore {
     struct node_data *data;
     const struct snapshot_file *file;
     struct buf chunk;
+    uint64_t evicted_use; /* for the row that replaces the sessions; 0 if none is due */
     struct error *error;
 };
 
@@ -54,10 +57,27 @@ static void add_meta(struct restore *r, struct row_meta meta)
     uint8_t row[ROW_META_SIZE];
     meta.applied = origin.index;
     meta.hash = enc_get_be64(r->file->sum);
-    meta.sessions = 0;
-    meta.session_clock = 0;
+    if (r->file->cluster_format < FORMAT_DATED_SESSIONS) {
+        meta.session_clock = 0;
+    }
+    r->evicted_use = meta.session_clock;
+    meta.sessions = r->evicted_use != 0;
     row_meta_encode(&meta, row);
     node_snapshot_put_row(&r->chunk, bytes_of((uint8_t[]){ROW_META}, 1), bytes_of(row, sizeof row));
+}
+
+/* The sessions count as evicted, so that no copy of a dated write in the file is applied again. */
+static void add_evicted(struct restore *r)
+{
+    if (r->evicted_use == 0) {
+        return;
+    }
+    uint8_t key[ROW_SESSION_KEY_SIZE];
+    struct blob *row = session_evicted_row_new(r->evicted_use);
+    row_session_key(0, key);
+    node_snapshot_put_row(&r->chunk, bytes_of(key, sizeof key), blob_bytes(row));
+    blob_unref(row);
+    r->evicted_use = 0;
 }
 
 static int add_row(void *ctx, struct bytes key, struct bytes value)
@@ -70,7 +90,9 @@ static int add_row(void *ctx, struct bytes key, struct bytes value)
         err = err != OK ? err : row_meta_parse(value, &meta);
         add_meta(r, meta);
         break;
-    case ROW_SESSION:  /* the first writes of new nodes would pass for repetitions */
+    case ROW_SESSION: /* the first writes of new nodes would pass for repetitions */
+        add_evicted(r);
+        break;
     case ROW_ALARMS:   /* they are about the old members and their disks */
     case ROW_TIMELINE: /* it has not counted the time since */
         break;

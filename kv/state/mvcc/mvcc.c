@@ -16,7 +16,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "kv/state/lease/lease_internal.h"
-#include "kv/state/session/session.h"
 #include "proto/rpc.pb-c.h"
 
 enum {
@@ -510,7 +509,6 @@ static struct ProtobufCMessage *apply_raise(struct run *run, const struct Protob
 
 static struct ProtobufCMessage *apply_leap(struct run *run, const struct ProtobufCMessage *message)
 {
-    session_skip_dates(run->state->session_table);
     return skip_revisions(run, message, LEAP_REVISIONS);
 }
 

@@ -12,7 +12,8 @@
 #include "base/spare.h"
 #include "kv/state/session/session_internal.h"
 
-enum { SKIPPED_DATES = 1000 * 1000 * 1000 }; /* more than the writes that a repair can lose */
+/* No date moves the clock beyond this, so that a wrong one cannot make it overflow. */
+#define DATE_AHEAD_MAX (UINT64_C(1) << 48)
 
 struct session_table *session_table_new(uint32_t clients_max)
 {
@@ -161,8 +162,8 @@ enum session_verdict session_check_dated(const struct session_table *t, uint64_t
                                          const struct session_answer **ret_answer)
 {
     ASSERT((id & SESSION_CLIENT_BIT) != 0);
-    if (sequence > session_date(t)) {
-        return SESSION_EXPIRED; /* The date is from before a restore or a repair. */
+    if (sequence > u64_max(session_date(t), DATE_AHEAD_MAX)) {
+        return SESSION_EXPIRED;
     }
     if (map_get(&t->by_id, id) == NULL) {
         return sequence > t->evicted_use ? SESSION_APPLY : SESSION_EXPIRED;
@@ -176,6 +177,8 @@ void session_set_dated(struct session_table *t, uint64_t id)
     ASSERT(c != NULL && list_node_linked(&c->dirty_node));
     ASSERT(c->last_use == t->clock);
     c->dated = true;
+    t->clock = u64_max(t->clock, c->highest);
+    c->last_use = t->clock;
 }
 
 struct client_session *session_client_insert(struct session_table *t, uint64_t id)
@@ -289,11 +292,6 @@ uint64_t session_clock(const struct session_table *t)
 uint64_t session_date(const struct session_table *t)
 {
     return t->clock + 1;
-}
-
-void session_skip_dates(struct session_table *t)
-{
-    t->clock += SKIPPED_DATES;
 }
 
 uint32_t session_dirty(const struct session_table *t)

@@ -24,6 +24,9 @@
  * evicted, and only a sequence above that opens a session. An old date is thus never unsafe, but
  * may be refused. 1 is always a date, and so is the successor of an answered sequence.
  *
+ * A date that is ahead of the clock moves the clock. A log that is replayed without some of its
+ * entries, or with a smaller table, counts fewer uses, and must not refuse all later writes.
+ *
  * Row of a session (after the frame of kv/state/rows.h); the row id of a node session is the
  * node id << 32, so a new incarnation replaces the row:
  *
@@ -116,13 +119,15 @@ uint32_t session_count(const struct session_table *t); /* of all rows */
 uint64_t session_clock(const struct session_table *t);
 uint64_t session_date(const struct session_table *t); /* the newest one that has been reached */
 
-/* Moves the clock past all dates of the writes that a repair has lost. The writes behind those in
- * the log have such dates, and would be refused. */
-void session_skip_dates(struct session_table *t);
-
 /* Adds the rows that changed since the last call. */
 void session_rows(struct session_table *t, struct rows *rows);
 uint32_t session_dirty(const struct session_table *t); /* rows that would be */
+
+/* Whether a row that session_restore_row has accepted needs FORMAT_DATED_SESSIONS. */
+bool session_row_has_dates(struct bytes row);
+
+/* Returns the only row, with id 0, of a table that has evicted all sessions up to this clock. */
+struct blob *session_evicted_row_new(uint64_t clock);
 
 /* Start: the clock, rows with their frame still on in any order, then done.
  * Errors: ERR_CORRUPT, ERR_VERSION. */

@@ -94,15 +94,32 @@ static void begin_row(struct buf *b)
     put(b, frame, sizeof frame);
 }
 
+struct blob *session_evicted_row_new(uint64_t clock)
+{
+    ASSERT(clock > 0);
+    uint8_t key[ROW_SESSION_KEY_SIZE];
+    struct blob *row = blob_new(ROW_CHECK_SIZE + 1 + 8);
+    enc_put_u8(row->data + ROW_CHECK_SIZE, SESSION_EVICTED);
+    enc_put_u64(row->data + ROW_CHECK_SIZE + 1, clock);
+    row_session_key(0, key);
+    row_seal(bytes_of(key, sizeof key), row->data, row->size);
+    return row;
+}
+
+bool session_row_has_dates(struct bytes row)
+{
+    ASSERT(row.size > ROW_CHECK_SIZE);
+    const uint8_t kind = row.data[ROW_CHECK_SIZE];
+    return kind == SESSION_DATED || kind == SESSION_EVICTED;
+}
+
 void session_rows(struct session_table *t, struct rows *rows)
 {
     struct buf b;
     buf_init(&b, SIZE_MAX / 2);
     if (t->evicted_use_dirty) {
-        begin_row(&b);
-        put_u8(&b, SESSION_EVICTED);
-        put_u64(&b, t->evicted_use);
-        add_row(rows, 0, &b);
+        struct blob *row = session_evicted_row_new(t->evicted_use);
+        row_session_key(0, rows_add_take(rows, ROW_SESSION_KEY_SIZE, row));
         t->evicted_use_dirty = false;
     }
     for (uint32_t i = 0; i < t->nodes_count; i++) {

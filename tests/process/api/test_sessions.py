@@ -2,14 +2,16 @@
 
 import contextlib
 import json
+import shutil
 import socket
 import subprocess
 import threading
 
 import pytest
 
+import archiver
 from commands import said
-from synod_cluster import OK, TIMED_OUT, Cluster, LocalCluster, free_ports, wait_for
+from synod_cluster import OK, TIMED_OUT, Cluster, LocalCluster, free_ports, synod, wait_for
 
 SESSIONS = 16
 SMALL = {"limits": {"sessions_max": SESSIONS}}
@@ -26,17 +28,17 @@ def version(c, key):
 
 
 @contextlib.contextmanager
-def proxy(port, before_write):
+def proxy(port, before_write, upward=True):
     """Yields the endpoint of a proxy that calls `before_write` whenever VALUE is about to pass it.
 
-    If that returns True, the proxy hangs up instead.
+    If that returns True, the proxy hangs up instead. Without `upward`, it watches the responses.
     """
 
-    def carry(source, sink, upward):
+    def carry(source, sink, watched):
         with contextlib.suppress(OSError):
             while data := source.recv(65536):
-                if upward and VALUE.encode() in data and before_write():
-                    source.shutdown(socket.SHUT_RDWR)
+                if watched and VALUE.encode() in data and before_write():
+                    (source if upward else sink).shutdown(socket.SHUT_RDWR)
                     return
                 sink.sendall(data)
 
@@ -45,7 +47,7 @@ def proxy(port, before_write):
             while True:
                 client = sockets.enter_context(listener.accept()[0])
                 server = sockets.enter_context(socket.create_connection(("127.0.0.1", port)))
-                for ends in (client, server, True), (server, client, False):
+                for ends in (client, server, upward), (server, client, not upward):
                     threading.Thread(target=carry, args=ends, daemon=True).start()
 
     with contextlib.ExitStack() as sockets:
@@ -74,6 +76,30 @@ def test_a_late_copy_is_refused_after_an_eviction_and_a_restart():
             release.set()
             wait_for(lambda: c[1].metric("synod_log_last_index") > last, "the late copy in the log")
         assert (c.get("k"), version(c, "k")) == ("newer", 2)
+
+
+def test_a_retry_that_outlasts_a_restore_is_not_applied_again():
+    restored = threading.Event()
+
+    def restore():
+        if restored.is_set():
+            return False
+        assert synod("snapshot", "save", f"{c.dir}/backup", "--endpoints", c[1].endpoint).returncode == OK
+        c.stop()
+        shutil.rmtree(c[1].data_dir)
+        assert archiver.restore(c[1], f"{c.dir}/backup").returncode == OK
+        c.start()
+        turn_over(c)
+        restored.set()
+        return True
+
+    with Cluster(nodes=1) as c:
+        c.start()
+        c.put("k", VALUE)
+        with proxy(c[1].client_port, restore, upward=False) as lossy:
+            result = c.cli("put", "k", "new", "--prev-kv", endpoints=[lossy], flags=["--timeout=1h"])
+        said(result, TIMED_OUT)
+        assert restored.is_set() and version(c, "k") == 2
 
 
 def test_a_client_that_is_slower_than_the_table_still_writes_once():

@@ -239,6 +239,9 @@ int replay_end(struct replay *r, struct error *error)
 uint64_t replay_fingerprint(const struct replay *r)
 {
     uint64_t hash = hash64_mix(r->meta.hash, (uint64_t) r->meta.revision);
+    if (r->format >= FORMAT_DATED_SESSIONS) { /* A restore keeps the clock of the sessions. */
+        hash = hash64_mix(hash, r->meta.session_clock);
+    }
     struct store_iter *it = NULL;
     int err = store_iter_new(r->others, &it);
     ASSERT(err == OK); /* memory cannot fail */

@@ -269,9 +269,7 @@ TEST(test_session_dated_command_is_refused_after_its_eviction_and_a_reopening)
 {
     struct disk d = {0};
     struct session_table *t = session_table_new(1);
-    assert_int_equal(check_dated(t, CLIENT(1), 2), SESSION_EXPIRED); /* not reached yet */
     apply_dated(t, CLIENT(1), 1);
-    assert_int_equal(check_dated(t, CLIENT(1), 3), SESSION_EXPIRED);
     t = restarted(t, &d);
     apply(t, CLIENT(2), 1); /* A session without a date evicts it. */
     t = restarted(t, &d);
@@ -283,6 +281,33 @@ TEST(test_session_dated_command_is_refused_after_its_eviction_and_a_reopening)
     apply_dated(t, CLIENT(3), session_date(t));
     session_table_free(t);
     disk_release(&d);
+}
+
+/* A repair has replaced the entries with the dates from 2 to 9 by one that was never chosen. */
+TEST(test_session_date_ahead_of_the_clock_is_applied_once)
+{
+    struct disk d = {0};
+    struct session_table *t = session_table_new(1);
+    apply_dated(t, CLIENT(1), 1);
+    for (uint64_t date = 10; date < 20; date++) {
+        apply_dated(t, CLIENT(date), date);
+        t = restarted(t, &d);
+    }
+    for (uint64_t date = 10; date < 19; date++) {
+        assert_int_equal(check_dated(t, CLIENT(date), date), SESSION_EXPIRED);
+    }
+    session_table_free(t);
+    disk_release(&d);
+}
+
+TEST(test_session_wrong_date_cannot_use_up_the_clock)
+{
+    struct session_table *t = session_table_new(1);
+    assert_int_equal(check_dated(t, CLIENT(1), UINT64_MAX), SESSION_EXPIRED);
+    apply_dated(t, CLIENT(1), UINT64_C(1) << 48);
+    assert_int_equal(check_dated(t, CLIENT(2), session_date(t) + 1), SESSION_EXPIRED);
+    apply_dated(t, CLIENT(2), session_date(t));
+    session_table_free(t);
 }
 
 /* Older formats have no row that could remember it. */
