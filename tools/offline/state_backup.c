@@ -15,6 +15,7 @@
 #include "tools/offline/snapshot_file.h"
 #include "tools/offline/survivor_files.h"
 #include "kv/state/rows.h"
+#include "kv/state/session/session.h"
 
 struct backup {
     struct node_path path; /* This is the folder of the state. */
@@ -124,6 +125,9 @@ static int copy_rows(struct backup *b)
         if (err == OK && key.data[0] == ROW_META) {
             err = row_meta_parse(value, &b->meta);
         }
+        if (err == OK && key.data[0] == ROW_SESSION && session_row_has_dates(value)) {
+            b->file.cluster_format = u64_max(b->file.cluster_format, FORMAT_DATED_SESSIONS);
+        }
         if (err == OK && !snapshot_file_put_row(&b->file, key, value)) {
             b->write_errno = errno;
             err = ERR_IO;
@@ -189,8 +193,9 @@ static int check_loss(const struct backup *b, bool accept_loss, struct error *lo
 int state_backup(const char *dir, bool accept_loss, struct error *loss, FILE *out,
                  struct error *error)
 {
+    /* Without a log, only the rows can show that the cluster has been raised to a newer format. */
     struct backup b = {
-        .file = {.stream = out, .cluster_format = FORMAT_NEWEST, .may_lack_writes = true}};
+        .file = {.stream = out, .cluster_format = FORMAT_VALUE_FILES, .may_lack_writes = true}};
     int err = node_dir_stopped(dir, error);
     if (err == ERR_LOCKED) { /* A stop might lose what only the node's memory still holds. */
         error_drop_advice(error);

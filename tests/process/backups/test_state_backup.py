@@ -117,6 +117,21 @@ def test_a_backup_names_the_cluster_and_its_format_as_the_node_does():
         assert (offline["cluster"], offline["format"]) == (online["cluster"], 4)
 
 
+@pytest.mark.parametrize("raised", [False, True])
+def test_a_backup_without_a_log_claims_format_6_only_if_the_cluster_had_it(raised):
+    with Cluster(nodes=1) as c:
+        start_in_format_4(c)
+        Path(c.dir, "backup").unlink()
+        if raised:
+            assert synod("cluster", "format", "6", "--endpoints", c[1].endpoint).returncode == OK
+        c.put("k", "v")
+        c.stop()
+        remove(c[1], "log")
+        assert save(c).returncode == OK
+        status = synod("snapshot", "status", f"{c.dir}/backup", "-w", "json")
+        assert json.loads(status.stdout)["format"] == (6 if raised else 5)
+
+
 def test_a_running_node_and_conflicting_flags_are_refused(one):
     c = reset(one)
     for flags in ("--format", "etcd"), ("--endpoints", c[1].endpoint):
