@@ -50,7 +50,6 @@ struct availability {
     /* A node that owed an answer before the limit had passed, in this gap and in the longest. */
     uint32_t debtor, longest_debtor;
     bool tried, answered; /* Some call that needs a quorum was made, and some was answered. */
-    bool tried_write;
     /* A fault that only sets the stage counts as the first one until another begins. */
     struct {
         bool happened, sets_stage;

@@ -245,6 +245,7 @@ def test_a_history_without_an_answer_has_no_verdict(result):
         ("at 0s clock 1 drift 200ppm\nat 1s partition 1 | 2 | 3", True),
         ("at 1s partition 1 | 2 3", False),
         ("at 1s partition 1 | 2 | 3 for 500ms", False),
+        ("mix get 1\nat 1s partition 1 | 2 | 3", True),
         ("", False),
     ],
 )
