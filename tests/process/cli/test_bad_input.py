@@ -85,7 +85,8 @@ CONFIGURATIONS = [
     ("  name: c", "\tname: c", ("c.yaml:2:",)),
     (GOOD, "", ("c.yaml", "empty", "cluster-configs/")),
     (GOOD, "cluster: [", ("c.yaml:",)),
-    (GOOD, "\x00\x01\x02", ("c.yaml:1:",)),
+    (GOOD, "\x01\x02\x00", ("c.yaml:1:",)),
+    (GOOD, "\x00\x01\x02", ("c.yaml:", "not UTF-8")),
 ]
 
 

@@ -113,6 +113,16 @@ def test_a_host_name_counts_for_the_address_to_which_it_leads():
 
 
 def test_tls_with_users_on_starts_and_heals_but_not_once_they_are_off():
+    def flushed():
+        """A start goes by the state on disk, and a stop does not always wait for the last flush."""
+        rows = json.loads(c.run("status", "-w", "json", *login, "--endpoints", f"https://{c[1].endpoint}"))
+        status = rows[0]["Status"]
+        return status.get("synod_durable_index", 0) >= status["raftAppliedIndex"]
+
+    def stop():
+        wait_for(flushed, "the flush")
+        assert c[1].stop() == OK
+
     login = "--user=root:secret", "--timeout=1m"
     with Networked(3, tls=TLS) as c:
         for number in c.ids:
@@ -123,7 +133,7 @@ def test_tls_with_users_on_starts_and_heals_but_not_once_they_are_off():
         c.run("auth", "enable", "--timeout=1m")
         assert "users" not in c.check(OK)
         c.run("get", "a", *login, "--endpoints", f"https://{c[1].endpoint}")
-        assert c[1].stop() == OK
+        stop()
         c.check(OK, "--data-dir", c[1].data_dir)
         c.serves()
         for lost in "state", "log":
@@ -132,7 +142,7 @@ def test_tls_with_users_on_starts_and_heals_but_not_once_they_are_off():
             c.serves("--no-init")
             c.run("get", "a", *login, "--endpoints", f"https://{c[1].endpoint}")
         c.run("auth", "disable", *login, "--endpoints", f"https://{c[1].endpoint}")
-        assert c[1].stop() == OK
+        stop()
         assert "users" in c.check(LOCAL, "--data-dir", c[1].data_dir)
         assert "users" in c.refuses()
         shutil.rmtree(Path(c[1].data_dir, "state"))
