@@ -1,11 +1,13 @@
 # run-tests: also in tsan-test
 """SIGTERM to all nodes while clients write: each ends by itself with exit code 0, and what was
-acknowledged is there afterwards (D1). At rest, a restart changes nothing (K4)."""
+acknowledged is there afterwards (D1). A restart changes nothing (K4), except that a put which
+timed out may still take effect."""
 
+import base64
 import threading
 
 from load import check
-from synod_cluster import OK, PATIENCE, Cluster, wait_for
+from synod_cluster import OK, PATIENCE, TIMED_OUT, Cluster, wait_for
 
 
 class Writer(threading.Thread):
@@ -16,6 +18,7 @@ class Writer(threading.Thread):
         self.cluster = cluster
         self.node = node
         self.acknowledged = 0
+        self.timed_out = []
         self.start()
 
     def key(self, number):
@@ -23,8 +26,11 @@ class Writer(threading.Thread):
 
     def run(self):
         while self.cluster[self.node].running():
-            self.acknowledged += self.cluster.cli("put", self.key(self.acknowledged), "1", node=self.node,
-                                                  flags=["--timeout", "1s"]).returncode == OK
+            key = self.key(self.acknowledged)
+            put = self.cluster.cli("put", key, "1", node=self.node, flags=["--timeout", "1s"])
+            self.acknowledged += put.returncode == OK
+            if put.returncode == TIMED_OUT:
+                self.timed_out.append(base64.b64encode(key.encode()).decode())
 
 
 def stop_under_load(engine):
@@ -36,13 +42,21 @@ def stop_under_load(engine):
         for w in writers:
             w.join(PATIENCE)
         c.start()
-        before = check(c)
+        _, before = check(c)
         for w in writers:
             for number in range(w.acknowledged):
                 assert c.get(w.key(number), node=w.node, serializable=True) == "1", w.key(number)
         assert set(c.stop().values()) == {OK}
         c.start()
-        assert check(c) == before
+        _, after = check(c)
+        # A put that timed out can wait in one node's log until a later election finds it. The
+        # revision needs no comparison, because check() ties it to the versions.
+        timed_out = [key for w in writers for key in w.timed_out]
+        assert before.keys() <= after.keys()
+        for key, row in after.items():
+            if row != before.get(key):
+                late = int(row["version"]) - int(before.get(key, {}).get("version", 0))
+                assert 0 < late <= timed_out.count(key), (before.get(key), row)
 
 
 def test_raft_stops_under_load():
