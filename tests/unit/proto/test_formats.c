@@ -73,7 +73,7 @@ static const struct {
 };
 
 /* Of the lines above, by format. A format gets one when a release has it. */
-static const uint32_t seals[] = {[4] = 0xa09a6fc8, [5] = 0x3edcc482};
+static const uint32_t seals[] = {[4] = 0xa09a6fc8, [5] = 0x3edcc482, [6] = 0x64af4550};
 
 /* Fields that belong to no format: older nodes may ignore them, and 0 means what those do. */
 static const struct {
