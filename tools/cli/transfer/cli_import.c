@@ -186,10 +186,10 @@ static int compare_and_write(struct importer *im)
     if (code != CLI_OK) {
         return code;
     }
-    const char *values = "an unknown number of values, because this user may not read them";
-    if (!found->unreadable) {
-        values = cli_format(im->cli, "%" PRIu64 " value%s", found->replaced,
-                            found->replaced == 1 ? "" : "s");
+    const char *values = cli_format(im->cli, "%" PRIu64 " value%s", found->replaced,
+                                    found->replaced == 1 ? "" : "s");
+    if (found->uncounted != NULL) {
+        values = cli_format(im->cli, "an unknown number of values, because %s", found->uncounted);
     }
     if (im->dry_run) {
         cli_note("the import would replace %s", values);
@@ -208,7 +208,7 @@ static void print_summary(const struct importer *im)
         json_u64(&j, "keys", im->checked.done);
         json_u64(&j, "leased", im->leased);
         json_bool(&j, "written", !im->dry_run);
-        if (!im->findings.unreadable) {
+        if (im->findings.uncounted == NULL) {
             json_u64(&j, "replaced", im->findings.replaced);
         }
         if (im->checked.done > 0) {

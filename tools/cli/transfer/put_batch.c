@@ -70,6 +70,9 @@ static struct client_result send_reads(struct put_batch *b, const struct key_lin
     Api__RequestOp ops[PUT_BATCH_MAX];
     Api__RequestOp *list[PUT_BATCH_MAX];
     Api__TxnRequest txn = API__TXN_REQUEST__INIT;
+    if (b->findings->uncounted != NULL) {
+        return (struct client_result) {.outcome = CLIENT_OK};
+    }
     for (size_t i = 0; i < count; i++) {
         api__range_request__init(&requests[i]);
         requests[i].key = PB_DATA(lines[i].key);
@@ -88,8 +91,10 @@ static struct client_result send_reads(struct put_batch *b, const struct key_lin
     if (r != NULL) {
         compare_values(b, lines, count, r);
         take_header(b, r->header, &result);
-    } else if (result.cause == ERR_PERMISSION) { /* A user who may only write can still import. */
-        b->findings->unreadable = true;
+    } else if (result.cause == ERR_PERMISSION || result.outcome == CLIENT_TIMED_OUT) {
+        /* The writes need no permission to read, and may be far smaller than the old values. */
+        b->findings->uncounted = result.cause == ERR_PERMISSION ? "this user may not read them"
+                                                                : "reading them has timed out";
         result.outcome = CLIENT_OK;
     }
     return result;

@@ -19,9 +19,9 @@ enum put_mode {
 
 /* What the calls have shown about the store. */
 struct put_findings {
-    int64_t revision;  /* The store had this revision before the first write. */
-    uint64_t replaced; /* This many keys exist, and their last line has another value. */
-    bool unreadable;   /* The user may not read a key, so `replaced` is unknown. */
+    int64_t revision;      /* The store had this revision before the first write. */
+    uint64_t replaced;     /* This many keys exist, and their last line has another value. */
+    const char *uncounted; /* This says why `replaced` is unknown, or is NULL. */
 };
 
 struct put_batch {
