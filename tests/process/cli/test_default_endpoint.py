@@ -37,6 +37,13 @@ def test_the_store_of_a_plain_serve_counts_as_a_cluster(sh: Shell) -> None:
     assert said == "v"
 
 
+def test_a_node_may_listen_at_the_default_only_by_its_configuration(sh: Shell) -> None:
+    member = '{id: 1, name: n1, peer: "127.0.0.1:2380", client: "127.0.0.2:2379"}'
+    node = '{listen_client: "http://0.0.0.0:2379"}'
+    sh(f"echo '{{cluster: {{name: c, members: [{member}]}}, node: {node}}}' >c.yaml")
+    assert sh(SERVE.format("--config c.yaml --node n1 --init") + "synod get precious --raw --timeout 1m") == "1"
+
+
 def test_the_other_nodes_serve_while_the_first_is_down_also_in_another_mount_namespace(sh: Shell) -> None:
     sh("synod cluster up -d; synod put k v --timeout 1m; synod cluster stop n1")
     for terminal in "", "unshare --mount":

@@ -44,10 +44,10 @@ static size_t list_folder(const struct cluster *c, const char *parent,
     return count;
 }
 
-/* Returns where a running node takes clients. Its command line outranks its member file. */
+/* Returns where a running node takes clients. Its settings outrank its member file. */
 static const char *node_addresses(const struct cluster *c, const char *name, int64_t pid)
 {
-    const char *given = pid > 0 ? local_nodes_listen_flag(c->arena, pid) : NULL;
+    const char *given = pid > 0 ? local_nodes_listeners(c->arena, pid) : NULL;
     if (given != NULL) {
         return given;
     }

@@ -68,9 +68,31 @@ static const char *flag_value(struct arena *a, const char *process, const char *
     return value != NULL ? arena_strdup(a, value) : NULL;
 }
 
-const char *local_nodes_listen_flag(struct arena *a, int64_t pid)
+/* A pipe could block the command, or be its standard input, which holds the value of a put. */
+static struct config *load_config(const char *path)
 {
-    return flag_value(a, text_in(a, "/proc/%lld", (long long) pid), "--listen-client");
+    struct config *config = NULL;
+    struct stat st;
+    const bool regular = stat(path, &st) == 0 && S_ISREG(st.st_mode);
+    return regular && config_load(path, &config, NULL) == OK ? config : NULL;
+}
+
+const char *local_nodes_listeners(struct arena *a, int64_t pid)
+{
+    const char *process = text_in(a, "/proc/%lld", (long long) pid);
+    const char *given = flag_value(a, process, "--listen-client");
+    const char *file = flag_value(a, process, "--config");
+    file = file != NULL ? file : flag_value(a, process, "-c");
+    if (given != NULL || file == NULL) {
+        return given;
+    }
+    struct config *config =
+        load_config(text_in(a, "%s/%s/%s", process, file[0] == '/' ? "root" : "cwd", file));
+    if (config != NULL && config->node.listen_client[0] != '\0') {
+        given = arena_strdup(a, config->node.listen_client);
+    }
+    config_free(config);
+    return given;
 }
 
 /* The directory of another user's node stays unknown. */
@@ -114,11 +136,8 @@ static size_t find_nodes(struct arena *a, bool ours, struct local_node ret_nodes
 
 enum local_listing local_nodes_listing(struct arena *a, const char *dir, const char *endpoint)
 {
-    const char *path = text_in(a, "%s/cluster.yaml", dir);
-    struct config *config = NULL;
-    struct stat st;
-    /* A pipe could block the command, or be its standard input, which holds the value of a put. */
-    if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) || config_load(path, &config, NULL) != OK) {
+    struct config *config = load_config(text_in(a, "%s/cluster.yaml", dir));
+    if (config == NULL) {
         return LOCAL_NO_CLUSTER;
     }
     bool found = false;

@@ -37,8 +37,8 @@ bool local_nodes_default_is_vacant(void);
 /* Returns whether another user runs a node of a local cluster at the default endpoint. */
 bool local_nodes_of_other_user_at_default(struct arena *a);
 
-/* Returns the value of --listen-client in the command line of this process, or NULL. */
-const char *local_nodes_listen_flag(struct arena *a, int64_t pid);
+/* Returns the --listen-client of this process, or else the setting in its --config, or NULL. */
+const char *local_nodes_listeners(struct arena *a, int64_t pid);
 
 enum local_listing {
     LOCAL_NO_CLUSTER, /* The cluster's file is missing, invalid, or not a regular file. */
