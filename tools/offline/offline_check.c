@@ -9,10 +9,12 @@
 #include "base/mem.h"
 #include "base/text/shell.h"
 #include "base/text/text.h"
+#include "kv/datadir/state_folder.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_kind.h"
 #include "tools/offline/offline.h"
 #include "kv/state/auth/auth.h"
+#include "kv/state/rows.h"
 
 enum { TRIES_MAX = 10 }; /* beside a running node */
 
@@ -165,23 +167,73 @@ int offline_inspect(const char *dir, struct buf *report, struct error *error)
     return ERR_AGAIN;
 }
 
+/* Restores one row. Errors: those of store_get and state_restore_row. */
+static int restore_single(struct store *store, uint8_t letter, struct state *machine)
+{
+    const struct bytes key = bytes_of(&letter, 1);
+    struct buf row;
+    buf_init(&row, SIZE_MAX / 2);
+    int err = store_get(store, key, &row);
+    if (err == OK) {
+        err = state_restore_row(machine, key, buf_bytes(&row));
+    }
+    buf_release(&row);
+    return err;
+}
+
+/* Reads only two rows of a running node. A second index of its keys might not fit into memory, and
+ * the node would replace files faster than they could all be read. */
+static int peek_users(const char *dir, bool *ret_users)
+{
+    const struct logstore_options log_options = {.read_only = true, .unlocked = true};
+    const struct store_options options = {.series = ROW_RECORD,
+                                          .head_size = row_record_head_size,
+                                          .read_only = true,
+                                          .unlocked = true};
+    struct logstore *log = NULL;
+    int err = logstore_open_existing(node_dir_path(dir, "log").text, &log_options, &log, NULL);
+    if (err != OK) {
+        return err;
+    }
+    const struct node_path path = node_dir_path(dir, state_folder_current(log));
+    logstore_close(log);
+    struct store *store = NULL;
+    err = store_open(store_of_states(), path.text, &options, &store, NULL);
+    if (err != OK) {
+        return err;
+    }
+    struct state *machine = state_new(&any_replica.state);
+    err = restore_single(store, ROW_META, machine);
+    if (err == OK) {
+        err = restore_single(store, ROW_AUTH, machine);
+    }
+    if (err == OK) {
+        *ret_users = auth_enabled(machine);
+    }
+    state_free(machine);
+    store_close(store);
+    return err;
+}
+
 bool offline_has_users(const char *dir)
 {
+    struct error error = {0};
+    bool users = node_dir_has(dir, NODE_USERS_FILE);
+    if (node_dir_stopped(dir, &error) == ERR_LOCKED) {
+        int err = ERR_AGAIN;
+        for (uint32_t i = 0; i < TRIES_MAX && err != OK; i++) {
+            err = peek_users(dir, &users);
+        }
+        return users;
+    }
     const struct datadir_options options = options_of(dir);
     struct datadir *d = xmalloc(sizeof *d);
-    struct error error = {0};
-    const bool running = node_dir_stopped(dir, &error) == ERR_LOCKED;
-    bool users = node_dir_has(dir, NODE_USERS_FILE);
-    int err = ERR_AGAIN;
-    for (uint32_t i = 0; i < (running ? TRIES_MAX : 1) && err != OK; i++) {
-        error_clear(&error);
-        datadir_init(d, &options, &any_replica);
-        err = datadir_open_read_only(d, running, &error);
-        if (err == OK && state_applied(d->data.machine) > 0) {
-            users = auth_enabled(d->data.machine);
-        }
-        datadir_release(d);
+    datadir_init(d, &options, &any_replica);
+    error_clear(&error);
+    if (datadir_open_read_only(d, false, &error) == OK && state_applied(d->data.machine) > 0) {
+        users = auth_enabled(d->data.machine);
     }
+    datadir_release(d);
     free(d);
     return users;
 }

@@ -7,11 +7,13 @@ import shutil
 import socket
 import struct
 import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
+from load import BENCH
 from local_shell import shell_in
 from machines import Namespace
 from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, LocalCluster, Skip, synod, wait_for
@@ -148,6 +150,52 @@ def test_tls_with_users_on_starts_and_heals_but_not_once_they_are_off():
         shutil.rmtree(Path(c[1].data_dir, "state"))
         assert "users" in c.check(LOCAL, "--data-dir", c[1].data_dir)
         assert "users" in c.refuses("--no-init")
+
+
+def test_the_check_of_a_running_node_builds_no_second_index():
+    """A package upgrade runs this check beside a node, whose keys may take most of the machine's memory."""
+
+    def peak_of_check():
+        measure = (
+            "import resource, subprocess, sys; subprocess.run(sys.argv[1:], stdout=sys.stderr);"
+            "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss * 1024)"
+        )
+        result = c.net.attempt(
+            "env",
+            "-C",
+            c.dir,
+            sys.executable,
+            "-c",
+            measure,
+            SYNOD,
+            "serve",
+            "--check",
+            "--config",
+            c.config_path,
+            "--data-dir",
+            c[1].data_dir,
+        )
+        assert "does not have users on" in result.stderr, result
+        return int(result.stdout)
+
+    keys, key_size = 100_000, 1000
+    with Networked(tls=TLS, storage={"state_write_buffer_bytes": "1MiB", "log_write_buffer_bytes": "1MiB"}) as c:
+        c.serves(env=OPEN)
+        c.run("user", "add", "root:secret", "--timeout=1m")
+        before = peak_of_check()
+        c.net.run(
+            BENCH,
+            "put",
+            "--sequential",
+            f"--total={keys}",
+            f"--key-space={keys}",
+            f"--key-size={key_size}",
+            "--value-size=1",
+            "--timeout=1m",
+            f"--cacert={c.dir}/certs/ca.crt",
+            f"--endpoints={c[1].endpoint}",
+        )
+        assert peak_of_check() - before < keys * key_size / 2
 
 
 def test_a_refused_joiner_keeps_its_token_and_is_checked_at_its_own_address():
