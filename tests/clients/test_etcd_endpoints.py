@@ -2,7 +2,7 @@
 
 import pytest
 
-from bad_endpoints import FAULTS, Table
+from bad_endpoints import FAULTS, WRITERS, Table
 from real_etcd import etcd_3_4, start_etcd
 from synod_cluster import Cluster
 
@@ -17,3 +17,7 @@ def table():
 @pytest.mark.parametrize("fault", FAULTS)
 def test_every_command_succeeds_unless_a_write_is_in_doubt(table, fault):
     table.check_row(fault)
+
+
+def test_a_write_that_hangs_goes_to_no_other_endpoint(table):
+    table.check_row("write hangs", WRITERS)

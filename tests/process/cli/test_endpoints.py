@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from bad_endpoints import FAULTS, NO_TIMEOUT, Table, Wire, endpoints, names
+from bad_endpoints import FAULTS, NO_TIMEOUT, WRITERS, Table, Wire, endpoints, names
 from commands import fails_with
 from fault_table import cells
 from slow_machine import rerun_if_slow, unless_stalled
@@ -55,6 +55,10 @@ def table(table_of):
 @pytest.mark.parametrize(("setup", "fault"), cells([(setup, fault) for setup in SETUPS for fault in FAULTS], IN_CI))
 def test_every_command_succeeds(table_of, setup, fault):
     table_of(setup).check_row(fault)
+
+
+def test_a_write_that_hangs_goes_to_another_node(table):
+    table.check_row("write hangs", WRITERS)
 
 
 def thin_links(shape, seconds):

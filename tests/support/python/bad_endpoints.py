@@ -20,6 +20,7 @@ from synod_cluster import LOCAL, OK, TIMED_OUT, synod
 CHUNK = 16 * 1024
 ACKNOWLEDGMENT_MAX = 26  # Two window updates have this many bytes, and every call has more.
 SETTINGS_AND_GOAWAY = bytes.fromhex("000000 04 00 00000000  000008 07 00 00000000 00000000 00000000")
+SESSION_HEADER = bytes.fromhex("47aa8f22c82a1063d5")  # Only writes have "synod-session", here in HPACK's Huffman code.
 NO_TIMEOUT = ["--timeout=1h", "--dial-timeout=1h"]
 
 
@@ -42,13 +43,14 @@ class Endpoint:
     A `fault` of "refused" has no listener, "off" drops packets, and "frozen" accepts and never speaks. Without one,
     the proxy can add a `round_trip` in seconds, pass its bytes over a `wire`, or hang up at once for its first
     `down_for` seconds. With `flights`, the node hears only this many turns of the client, and then seems to hang.
-    A `draining` proxy greets each connection with a GOAWAY.
+    A `draining` proxy greets each connection with a GOAWAY. Of the proxies that share a lock as their `trap`, the
+    first to see a write without TLS takes it, and hangs from that write on.
     """
 
-    def __init__(self, node, fault=None, round_trip=0, wire=None, down_for=0, flights=None, draining=False):
+    def __init__(self, node, fault=None, round_trip=0, wire=None, down_for=0, flights=None, draining=False, trap=None):
         self.port, self.delay, self.wire, self.flights = node.client_port, round_trip / 2, wire, flights
         self.up_at = time.monotonic() + down_for
-        self.draining = draining
+        self.draining, self.trap = draining, trap
         self.missed = False  # The node has not heard a call.
         self.sockets = [listener := socket.socket()]
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, CHUNK)  # A link holds few bytes.
@@ -85,7 +87,9 @@ class Endpoint:
             while data := source.recv(CHUNK):
                 if speakers[-1] is not source:
                     speakers.append(source)
-                if self.flights and source is speakers[0] and speakers.count(source) > self.flights:
+                if self.trap and SESSION_HEADER in data and self.trap.acquire(blocking=False):
+                    self.flights = 0
+                if self.flights is not None and source is speakers[0] and speakers.count(source) > self.flights:
                     self.missed |= len(data) > ACKNOWLEDGMENT_MAX
                     continue
                 if self.wire:
@@ -130,6 +134,7 @@ def row(fault, seconds, tls):
         "off and frozen": ([{"fault": "off"}, {"fault": "frozen"}, {}], False),
         "slow": ([{"round_trip": 600}, {}, {}], False),
         "hangs": ([{"flights": 2 if tls else 1}, {}, {}], True),
+        "write hangs": ([{"trap": threading.Lock()}] * 3, True),
         # An attempt has an eighth of the timeout, and TLS, a login and the call take four round trips together.
         "all slow": ([{"round_trip": seconds / 7}] * 7, True),
         "all restart": ([{"down_for": seconds / 4}] * 3, True),
@@ -152,6 +157,7 @@ COMMANDS = {
     "leases": ("lease list", "", OK, "found"),
 }
 WRITES = "put", "txn", "import"
+WRITERS = (*WRITES, "lock")
 
 
 class Table:
@@ -176,22 +182,29 @@ class Table:
         words, stdin = (text.replace("KEY", key) for text in COMMANDS[command][:2])
         words = [{"LEASE": self.lease, "FILE": Path(self.c.dir, key)}.get(word, word) for word in words.split()]
         with endpoints(self.c, settings) as proxies:
-            return synod(names(proxies), *flags, *self.flags, *words, stdin=stdin), key
+            result = synod(names(proxies), *flags, *self.flags, *words, stdin=stdin)
+        assert not proxies[0].trap or proxies[0].trap.locked(), f"no write has hung: {result}"
+        return result, key
 
     def check_row(self, fault, commands=tuple(COMMANDS)):
         def attempt(scale):
             seconds = 4 * scale
-            settings, timed = row(fault, seconds, tls="--cacert" in self.flags)
-            flags = [f"--timeout={seconds}s"] if timed else NO_TIMEOUT
+
+            def run(command):
+                settings, timed = row(fault, seconds, tls="--cacert" in self.flags)
+                return self.run(command, settings, [f"--timeout={seconds}s"] if timed else NO_TIMEOUT)
+
             with unless_stalled(seconds / 20, disk=True), ThreadPoolExecutor(len(commands)) as pool:
-                results = list(pool.map(lambda command: self.run(command, settings, flags), commands))
+                results = list(pool.map(run, commands))
                 for command, (result, key) in zip(commands, results, strict=True):
                     self.check_cell(fault, command, result, key)
 
         rerun_if_slow(f"the commands against endpoints that are: {fault}", attempt)
 
     def check_cell(self, fault, command, result, key):
-        if self.etcd and fault == "hangs" and command in (*WRITES, "lock"):
+        # An endpoint that hangs may do so at the question for a date already, and then never gets the write.
+        in_doubt = fault == "write hangs" or (fault == "hangs" and result.returncode != OK)
+        if self.etcd and in_doubt and command in WRITERS:
             assert result.returncode == TIMED_OUT, result
             # An import fails in its trial, which changes nothing.
             assert (b"the outcome is unknown" in result.stderr) == (command != "import"), result
