@@ -17,11 +17,11 @@
 
 enum { NAME_BYTES_MAX = 64, DELAYED_PERCENT_MIN = 20, WORK_PERCENT_MIN = 10 };
 
-/* Whether the text begins with a control character, or with one that turns or breaks the line. */
+/* Whether the text begins with a C1 control, or with a character that turns or breaks the line. */
 static bool begins_with_control(struct bytes text)
 {
     const uint8_t *c = text.data;
-    return c[0] < ' ' || c[0] == 0x7f || (text.size >= 2 && c[0] == 0xc2 && c[1] < 0xa0) ||
+    return (text.size >= 2 && c[0] == 0xc2 && c[1] < 0xa0) ||
            (text.size >= 2 && c[0] == 0xe2 && (c[1] == 0x80 || c[1] == 0x81));
 }
 
@@ -32,13 +32,20 @@ const char *why_client_name(const Api__ClientLoad *client, struct arena *arena)
     }
     const struct bytes name =
         bytes_of(client->name.data, u64_min(client->name.len, NAME_BYTES_MAX));
-    bool plain = json_is_utf8(name);
+    bool ascii = !json_is_utf8(name);
     for (size_t i = 0; i < name.size; i++) {
-        plain = plain && name.data[i] != '\\' && !begins_with_control(bytes_after(name, i));
+        ascii = ascii || begins_with_control(bytes_after(name, i));
     }
-    char text[ESCAPED_SIZE(NAME_BYTES_MAX)];
-    const struct bytes shown = plain ? name : bytes_str(escape_bytes(text, name, ""));
-    return text_in(arena, "%s%.*s", client->user ? "user " : "", (int) shown.size, shown.data);
+    char text[ESCAPED_SIZE(NAME_BYTES_MAX)] = "";
+    for (size_t i = 0; i < name.size; i++) {
+        char *end = text + strlen(text);
+        if (name.data[i] >= 0x80 && !ascii) {
+            *end = (char) name.data[i];
+        } else {
+            (void) escape_bytes(end, bytes_of(name.data + i, 1), "");
+        }
+    }
+    return text_in(arena, "%s%s", client->user ? "user " : "", text);
 }
 
 static const char *login_advice(const Api__ClientLoad *client)
