@@ -168,6 +168,8 @@
     X(MEMBER_CHAIN_FORGED, "member_chain_forged", MARK_ANY)                                        \
     /* a removed member is no peer any more */                                                     \
     X(MEMBER_FAREWELL, "member_farewell", MARK_ANY)                                                \
+    /* The connections to a peer are open, but have carried nothing for too long. */               \
+    X(MEMBER_REDIAL, "member_redial", MARK_ANY)                                                    \
     /* The replica: writes and calls. */                                                           \
     /* of a client's own session: the table knows it */                                            \
     X(REPLICA_RETRY_ANSWERED, "replica_retry_answered", MARK_ANY)                                  \

@@ -45,6 +45,7 @@ void replica_options_init(struct replica_options *o)
         .retry_us = DEFAULT_RETRY_MS * 1000,
         .read_retry_us = DEFAULT_READ_RETRY_MS * 1000,
         .gossip_us = DEFAULT_GOSSIP_MS * 1000,
+        .connect_timeout_us = DEFAULT_CONNECT_TIMEOUT_MS * 1000,
         .trim_keep = DEFAULT_LOG_KEEP_ENTRIES,
         .trim_keep_bytes = DEFAULT_LOG_KEEP_BYTES,
         .flush_us = DEFAULT_FLUSH_MS * 1000,
@@ -161,6 +162,7 @@ static void on_peer_removed(void *owner, const struct peer *peer)
     read_queue_forget(&r->reads, peer);
     verifier_forget(&r->verifier, peer);
     snapshot_sender_forget(&r->sender, peer);
+    link_monitor_forget(&r->links, peer);
     leadership_forget(&r->leadership, peer);
 }
 
@@ -227,6 +229,7 @@ static void modules_connect(struct replica *r)
 
     r->monitor = (struct write_monitor) {USES(ctx),    USES(members), USES(meter),
                                          USES(writes), USES(applier), USES(disk)};
+    r->links = (struct link_monitor) {USES(ctx), USES(members), USES(meter)};
     r->review = (struct leader_review) {USES(ctx), USES(members), USES(meter)};
     r->leadership =
         (struct leadership) {USES(ctx), USES(members), USES(writes), USES(disk), USES(review)};
@@ -439,6 +442,7 @@ static void gossip_round(struct replica *r)
     ctx->gossiped_us = ctx->now_us;
     members_tick(&r->members);
     link_meter_tick(&r->meter);
+    link_monitor_tick(&r->links);
     reconfig_announce(&r->reconfig);
     disk_monitor_tick(&r->disk);
     damage_judge_tick(&r->judge);
@@ -879,6 +883,7 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
     list_splice_back(&ret_output->messages, &r->mailbox.out);
     ret_output->configuration = formation_write(&r->formation);
     ret_output->greet = formation_greet(&r->formation);
+    ret_output->redial = link_monitor_take_redial(&r->links);
     ret_output->peers = members_take_changed(&r->members);
     return OK;
 }

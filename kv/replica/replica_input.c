@@ -325,7 +325,12 @@ void replica_turn_took(struct replica *r, uint64_t time_us)
 int replica_greet(struct replica *r, const struct node_key *key, const struct peer_hello *hello,
                   uint32_t dialled, bool reached, struct buf *why)
 {
-    return handshake_receive(&r->handshake, key, hello, dialled, reached, why);
+    const int err = handshake_receive(&r->handshake, key, hello, dialled, reached, why);
+    const struct peer *peer = members_peer(&r->members, dialled);
+    if (err == OK && peer != NULL) {
+        link_monitor_connected(&r->links, peer);
+    }
+    return err;
 }
 
 /* Orders of the operator, and news about the disk. */

@@ -21,6 +21,7 @@
 #include "kv/replica/cluster/gossip.h"
 #include "kv/replica/cluster/handshake.h"
 #include "kv/replica/cluster/key_replacer.h"
+#include "kv/replica/cluster/link_monitor.h"
 #include "kv/replica/cluster/write_monitor.h"
 #include "kv/replica/storage/compactor.h"
 #include "kv/replica/storage/log_reader.h"
@@ -73,6 +74,7 @@ struct replica {
 
     /* cluster/: who leads, who is a member, and what nodes tell each other. */
     struct write_monitor monitor;
+    struct link_monitor links;
     struct leader_review review;
     struct leadership leadership;
     struct reconfig reconfig;

@@ -100,6 +100,9 @@ void peer_links_update(struct peer_links *l);
 /* After a reload, disconnects the peers whose certificates are revoked or no longer trusted. */
 void peer_links_recheck(struct peer_links *l);
 
+/* Carries out replica_output.redial. */
+void peer_links_redial(struct peer_links *l, uint32_t peer);
+
 /* Sends the messages, and frees them. */
 void peer_links_send(struct peer_links *l, struct list *messages);
 

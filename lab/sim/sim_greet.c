@@ -130,6 +130,22 @@ void sim_greet_again(struct sim *sim, struct node *n)
     dial_all(sim, n, true);
 }
 
+void sim_greet_redial(struct sim *sim, struct node *n, uint32_t id)
+{
+    struct sim_peer *peer = sim_greet_peer(n, id);
+    if (peer == NULL || peer->dialled != CONNECTION_UP || apart(sim, n->number, peer->node)) {
+        return;
+    }
+    struct node *other = &sim->nodes[peer->node];
+    struct sim_peer *back = sim_greet_peer(other, n->id);
+    sim_network_break(sim, n->number, other->number);
+    redial_later(sim, n, peer);
+    if (back != NULL) {
+        sim_network_break(sim, other->number, n->number);
+        redial_later(sim, other, back);
+    }
+}
+
 void sim_greet_all(struct sim *sim)
 {
     for (uint32_t i = 1; i <= sim->scenario->nodes; i++) {

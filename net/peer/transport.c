@@ -249,6 +249,14 @@ void transport_redial(struct transport *t)
     }
 }
 
+void transport_disconnect(struct transport *t, uint32_t peer, const char *reason)
+{
+    if (transport_connected(t, peer)) {
+        porter_close_peer(t->shared.porter, peer);
+        link_disconnect(find_link(t, peer), reason);
+    }
+}
+
 void transport_hurry(struct transport *t, uint32_t peer)
 {
     struct link *link = find_link(t, peer);

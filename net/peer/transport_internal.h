@@ -141,6 +141,9 @@ void link_flush(struct link *link);
 void link_redial(struct link *link);
 void link_hurry(struct link *link);
 
+/* Takes a connected link down, as if it had broken for this reason. */
+void link_disconnect(struct link *link, const char *reason);
+
 bool link_connected(const struct link *link);
 bool link_has_urgent_lane(const struct link *link);
 

@@ -486,6 +486,12 @@ void link_redial(struct link *link)
     timer_start(o, 0);
 }
 
+void link_disconnect(struct link *link, const char *reason)
+{
+    ASSERT(link_connected(link));
+    link_failed(outgoing_of(link), reason);
+}
+
 void link_hurry(struct link *link)
 {
     struct outgoing *o = outgoing_of(link);
