@@ -326,8 +326,10 @@ void watch_hub_run(struct watch_hub *hub, struct state *s, uint64_t now_us)
     }
     for (uint32_t i = 0; i < READERS; i++) {
         struct watch_reader *reader = &hub->readers[i];
+        /* The pressure is measured only between turns, so a reader adds about one pool in each. */
+        const size_t bytes_end = hub->bytes + hub->options.bytes_max;
         for (uint64_t end = hub->work + WORK_MAX; hub->work < end && reader_can_run(hub, i);) {
-            if (watch_hub_awaits_stream_end(hub)) {
+            if (hub->bytes > bytes_end || watch_hub_awaits_stream_end(hub)) {
                 break;
             }
             if (reader->count == 0) {

@@ -841,6 +841,32 @@ TEST(test_watch_shrunken_pool_ends_no_stream_while_there_is_memory)
     assert_non_null(watch_hub_overdrawn(hub));
 }
 
+/* Each cohort encodes the large event again, and no stream can be emptied within a turn. */
+TEST(test_watch_readers_that_have_filled_the_pool_go_on_in_the_next_turn)
+{
+    enum { STREAMS = 30 };
+    struct watch_stream *streams[STREAMS];
+    for (uint32_t i = 0; i < STREAMS; i++) {
+        streams[i] = watch_stream_new(hub, &streams[i]);
+        assert_ok(watch_create(streams[i], REQUEST("big", .start_revision = put("a", "1"))));
+    }
+    (void) put("big", filler(6000));
+    uint32_t events = 0;
+    bool overdrawn = false;
+    do {
+        watch_hub_run(hub, test.s, now_us);
+        overdrawn = overdrawn || watch_hub_overdrawn(hub) != NULL;
+        for (uint32_t i = 0; i < STREAMS; i++) {
+            events += occurrences(taken(streams[i]), "big+");
+        }
+    } while (watch_hub_deadline(hub) == 0);
+    for (uint32_t i = 0; i < STREAMS; i++) {
+        watch_stream_free(streams[i]);
+    }
+    assert_int_equal(events, STREAMS);
+    assert_false(overdrawn);
+}
+
 TEST(test_watch_pressure_cancels_only_the_watcher_that_needs_the_memory)
 {
     delete_large_values(PRESSURE_HIGH);
