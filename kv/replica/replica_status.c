@@ -134,6 +134,7 @@ static struct replica_peer_status peer_status(const struct replica *r, const str
         .applied = p->applied,
         .heard_us = p->gossip_incarnation != 0 ? p->heard_us : 0,
         .present = p->heard_us != 0 && !members_silent(&r->members, p),
+        .stalled = r->links.stalls[p->slot].overdue,
         .snapshot = snapshot_sender_open(&r->sender, p),
         .saturated = __builtin_popcount(p->full_rounds) >= SATURATED_ROUNDS,
         .awaited = !r->formation.table.begun && (formation_awaited(&r->formation) & p->vote) != 0,

@@ -109,9 +109,9 @@ void peer_links_recheck(struct peer_links *l)
 
 void peer_links_redial(struct peer_links *l, uint32_t peer)
 {
-    /* The faults of a local cluster drop no hellos, so a redial would carry news across a cut. */
+    /* The faults of a local cluster drop no hellos, so a redial would let hellos cross a cut. */
     if (l->faults == NULL || fault_filter_refresh(l->faults)->count == 0) {
-        transport_disconnect(l->transport, peer, "messages have stopped getting through");
+        transport_replace(l->transport, peer);
     }
 }
 

@@ -56,6 +56,16 @@ static void write_sockets(const struct server *s, struct buf *out)
     metrics_write(out, metrics, ARRAY_SIZE(metrics));
 }
 
+static bool is_active(const struct replica_status *status, const struct peer_link *p)
+{
+    for (uint32_t i = 0; i < status->peers_count; i++) {
+        if (status->peers[i].id == p->id) {
+            return p->linked && !status->peers[i].stalled;
+        }
+    }
+    return false;
+}
+
 /* One series a peer. A removed one has none: its silence must raise no alert. */
 static void write_peers(const struct server *s, struct buf *out)
 {
@@ -65,7 +75,7 @@ static void write_peers(const struct server *s, struct buf *out)
         const char *label; /* NULL: Local and Remote */
         const char *help;
     } metrics[] = {
-        {"etcd_network_active_peers", GAUGE, NULL, "1 while connected to the peer."},
+        {"etcd_network_active_peers", GAUGE, NULL, "1 while the peer's connection works."},
         {"etcd_network_disconnected_peers_total", COUNTER, NULL, "Connections to the peer lost."},
         {"etcd_network_peer_sent_bytes_total", COUNTER, "To",
          "Bytes of messages sent to the peer."},
@@ -79,13 +89,15 @@ static void write_peers(const struct server *s, struct buf *out)
          "Round-trip time to the peer, including the event loops of both nodes."},
     };
     char labels[METRIC_LABELS_SIZE];
+    struct replica_status status;
+    replica_status(s->context.replica, &status);
 
     for (size_t i = 0; i < ARRAY_SIZE(metrics); i++) {
         metric_head(out, metrics[i].name, metrics[i].kind, metrics[i].help);
         for (const struct peer_link *p = s->links.peers;
              p < s->links.peers + ARRAY_SIZE(s->links.peers); p++) {
-            const uint64_t values[] = {p->linked,         p->disconnects,   p->sent_bytes,
-                                       p->received_bytes, p->send_failures, p->sending};
+            const uint64_t values[] = {is_active(&status, p), p->disconnects,   p->sent_bytes,
+                                       p->received_bytes,     p->send_failures, p->sending};
             if (p->id == 0 || p->leaving) {
                 continue;
             }

@@ -130,19 +130,21 @@ void sim_greet_again(struct sim *sim, struct node *n)
     dial_all(sim, n, true);
 }
 
+static bool passes_probe(const struct sim *sim, uint32_t from, uint32_t to)
+{
+    const struct link_state *link = &sim->links[from][to].state;
+    return !link->cut && link->loss_permyriad != TOTAL_LOSS && link->clog_until_us <= sim->now_us &&
+           sim->nodes[to].paused_until_us <= sim->now_us;
+}
+
+/* As transport_replace, except that the probe takes no time. */
 void sim_greet_redial(struct sim *sim, struct node *n, uint32_t id)
 {
     struct sim_peer *peer = sim_greet_peer(n, id);
-    if (peer == NULL || peer->dialled != CONNECTION_UP || apart(sim, n->number, peer->node)) {
-        return;
-    }
-    struct node *other = &sim->nodes[peer->node];
-    struct sim_peer *back = sim_greet_peer(other, n->id);
-    sim_network_break(sim, n->number, other->number);
-    redial_later(sim, n, peer);
-    if (back != NULL) {
-        sim_network_break(sim, other->number, n->number);
-        redial_later(sim, other, back);
+    if (peer != NULL && peer->dialled == CONNECTION_UP && passes_probe(sim, n->number, peer->node) &&
+        passes_probe(sim, peer->node, n->number)) {
+        sim_network_break(sim, n->number, peer->node);
+        redial_later(sim, n, peer);
     }
 }
 

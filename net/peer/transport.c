@@ -249,11 +249,11 @@ void transport_redial(struct transport *t)
     }
 }
 
-void transport_disconnect(struct transport *t, uint32_t peer, const char *reason)
+void transport_replace(struct transport *t, uint32_t peer)
 {
-    if (transport_connected(t, peer)) {
-        porter_close_peer(t->shared.porter, peer);
-        link_disconnect(find_link(t, peer), reason);
+    struct link *link = find_link(t, peer);
+    if (link != NULL) {
+        link_replace(link);
     }
 }
 

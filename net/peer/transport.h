@@ -168,9 +168,10 @@ void transport_flush(struct transport *t);
  * answers. A connection that has not said hello yet is left alone: it will say the newest. */
 void transport_redial(struct transport *t);
 
-/* Closes the connections of both directions, as if they had broken for this reason, and dials
- * again. It does nothing unless the peer is connected. Not from a callback. */
-void transport_disconnect(struct transport *t, uint32_t peer, const char *reason);
+/* Replaces the connections that this node dialled to a connected peer, but only if new ones would
+ * work: a certificate may have expired since. To find out, it first exchanges hellos on a probe,
+ * which is a connection that neither end keeps. Only a probe that succeeds leads to on_link. */
+void transport_replace(struct transport *t, uint32_t peer);
 
 /* The peer has shown that it runs: ends a back-off from it after reconnect_min_ms at the latest. */
 void transport_hurry(struct transport *t, uint32_t peer);

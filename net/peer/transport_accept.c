@@ -257,7 +257,7 @@ static void greet(struct visitor *v, const struct blob *body)
     if (err == OK && said == OK) {
         porter_close_peer(p, peer);
         admit(v, peer);
-    } else if (err == ERR_AGAIN) {
+    } else if (err == ERR_AGAIN || err == ERR_CLOSED) { /* a question, or a probe */
         visitor_close(v);
     } else {
         char reason[REASON_SIZE];

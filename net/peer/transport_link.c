@@ -11,6 +11,9 @@
  *
  * These are the states of the bulk lane. Once it is UP, the link dials the same address again for
  * the urgent lane. If that attempt fails, the link stays up with one lane and tries again later.
+ *
+ * A probe (transport_replace) is a second link to the peer, which ends after one attempt. Its hello
+ * says that the peer is not welcome, so the peer answers, but keeps the older connections.
  */
 
 #include "net/peer/transport_internal.h"
@@ -71,6 +74,8 @@ struct outgoing {
     bool reported_up; /* what on_link was called with last */
     char reported[REASON_SIZE];
     struct sockaddr_storage dialled; /* the address of `conn` */
+    struct outgoing *probe;          /* only while UP */
+    struct outgoing *probed;         /* of a probe: the link that owns it */
 };
 
 static void connect_next(struct outgoing *o, const char *reason);
@@ -108,9 +113,18 @@ static void drop_urgent(struct outgoing *o)
     }
 }
 
+static void drop_probe(struct outgoing *o)
+{
+    if (o->probe != NULL) {
+        link_close(&o->probe->link);
+        o->probe = NULL;
+    }
+}
+
 /* Gives up both connections; their frames are lost. */
 static void drop_conn(struct outgoing *o)
 {
+    drop_probe(o);
     drop_urgent(o);
     if (o->conn != NULL) {
         conn_close(o->conn);
@@ -159,6 +173,10 @@ static void report(struct outgoing *o, bool up, const char *reason)
 static void link_failed(struct outgoing *o, const char *reason)
 {
     struct transport_shared *shared = o->shared;
+    if (o->probed != NULL) {
+        drop_probe(o->probed);
+        return;
+    }
     /* A peer that accepts and then closes is no reason to hurry. */
     if (o->state == LINK_UP &&
         uv_now(shared->loop) - o->up_since_ms >= shared->options.reconnect_max_ms) {
@@ -290,7 +308,7 @@ static void on_secured(void *owner)
     struct outgoing *o = owner;
     const struct conn *c = o->conn;
     o->state = LINK_GREETING;
-    int err = conn_say_hello(o->conn, o->link.peer, true);
+    int err = conn_say_hello(o->conn, o->link.peer, o->probed == NULL);
     if (err != OK && !conn_closed(c)) {
         link_failed(o, err_text(err));
     }
@@ -326,7 +344,9 @@ static void on_frame(void *owner, struct blob *body)
     uint32_t peer = 0;
     buf_init(&why, REASON_SIZE);
     int err = conn_hear_hello(o->conn, body, o->link.peer, &peer, &why);
-    if (!conn_closed(c) && err == OK) {
+    if (!conn_closed(c) && o->probed != NULL && (err == OK || err == ERR_CLOSED)) {
+        link_failed(o->probed, "messages have stopped getting through");
+    } else if (!conn_closed(c) && err == OK) {
         link_up(o);
     } else if (!conn_closed(c)) {
         (void) snprintf(o->refusal, sizeof o->refusal, "%.*s", (int) why.size,
@@ -486,10 +506,14 @@ void link_redial(struct link *link)
     timer_start(o, 0);
 }
 
-void link_disconnect(struct link *link, const char *reason)
+void link_replace(struct link *link)
 {
-    ASSERT(link_connected(link));
-    link_failed(outgoing_of(link), reason);
+    struct outgoing *o = outgoing_of(link);
+    if (o->state == LINK_UP && o->probe == NULL) {
+        const struct transport_peer peer = {.id = link->peer, .host = o->host, .port = o->port};
+        o->probe = outgoing_of(link_new(o->shared, &peer));
+        o->probe->probed = o;
+    }
 }
 
 void link_hurry(struct link *link)

@@ -34,6 +34,8 @@ struct end {
     char reason[128];
     uint32_t refused;
     char refused_reason[128];
+    uint32_t answers_refused; /* counts the answers that refuse_answers has turned down */
+    bool refuse_answers;
     bool refuse_frames;
     bool close_in_frame;
 };

@@ -13,42 +13,51 @@ void link_monitor_forget(struct link_monitor *m, const struct peer *peer)
     m->stalls[peer->slot] = (struct link_stall) {0};
 }
 
-void link_monitor_connected(struct link_monitor *m, const struct peer *peer)
+static uint64_t first_wait_us(const struct context *ctx)
 {
-    m->stalls[peer->slot].connected = true;
-    m->stalls[peer->slot].stalled_us = 0;
+    return STALL_TIMEOUTS * u64_max(ctx->options.connect_timeout_us, context_peer_timeout_us(ctx));
 }
 
-static bool link_works(const struct link_monitor *m, const struct peer *peer)
+void link_monitor_connected(struct link_monitor *m, const struct peer *peer)
+{
+    const uint64_t wait_us = first_wait_us(m->ctx);
+    struct link_stall *stall = &m->stalls[peer->slot];
+    if (stall->overdue) {
+        stall->backoff_us = u64_min(2 * stall->backoff_us + wait_us, BACKOFF_MAX * wait_us);
+    }
+    stall->overdue = false;
+    stall->stalled_us = 0;
+}
+
+static bool is_stalled(const struct link_monitor *m, const struct peer *peer)
 {
     const struct link_record *link = &m->meter->links[peer->slot];
-    if (peer->differs != 0) {
-        return true; /* Nodes whose states differ send each other no reports. */
+    if (peer->id == m->ctx->self || peer->differs != 0) {
+        return false; /* Nodes whose states differ send each other no reports. */
     }
-    return link->report_us != 0 && !link->blocked &&
-           m->ctx->now_us <= link->report_us + context_peer_timeout_us(m->ctx);
+    return link->report_us == 0 || link->blocked ||
+           m->ctx->now_us > link->report_us + context_peer_timeout_us(m->ctx);
 }
 
 /* Stalls are measured in rounds of gossip, so a pause of this node does not count as one. */
 void link_monitor_tick(struct link_monitor *m)
 {
     const struct context *ctx = m->ctx;
-    const uint64_t wait_us =
-        STALL_TIMEOUTS * u64_max(ctx->options.connect_timeout_us, context_peer_timeout_us(ctx));
     for (uint32_t i = 0; i < m->members->count; i++) {
         const struct peer *peer = &m->members->peers[i];
         struct link_stall *stall = &m->stalls[peer->slot];
-        if (link_works(m, peer)) {
-            link_monitor_connected(m, peer);
-            stall->backoff_us -= u64_min(stall->backoff_us, ctx->round_us);
+        if (!is_stalled(m, peer)) {
+            const uint64_t backoff_us =
+                stall->backoff_us - u64_min(stall->backoff_us, ctx->round_us);
+            *stall = (struct link_stall) {.backoff_us = backoff_us};
             continue;
         }
         stall->stalled_us += ctx->round_us;
-        if (stall->connected && stall->stalled_us > wait_us + stall->backoff_us && m->redial == 0) {
+        if (stall->stalled_us > first_wait_us(ctx) + stall->backoff_us && m->redial == 0) {
             context_mark(ctx, MARK_MEMBER_REDIAL);
             m->redial = peer->id;
-            stall->connected = false;
-            stall->backoff_us = u64_min(2 * stall->backoff_us + wait_us, BACKOFF_MAX * wait_us);
+            stall->overdue = true;
+            stall->stalled_us = 0;
         }
     }
 }

@@ -1,13 +1,13 @@
 /*
  * link_monitor.h - finds connections that are open but carry nothing, so that they are redialled.
  *
- * TCP cannot notice a proxy that acknowledges data and then drops it. A link works while the peer's
- * gossip brings reports (link_meter.h), which it does only if the peer hears this node, and while
- * no report says that the bulk lane is blocked. Otherwise the link is stalled. The end that notices
- * a long stall closes the connections of both directions, because either may be at fault.
+ * TCP cannot notice a proxy that acknowledges data and then drops it. But a peer sends reports
+ * (link_meter.h) only while this node's gossip reaches it, and they say whether the bulk lane is
+ * blocked. A link is stalled while no reports come, or while that lane is blocked. During a long
+ * stall, this node regularly asks the driver for new connections.
  *
- * A redial loses the messages in flight, and cannot help against a slow disk or a slow link. So
- * each redial doubles the wait for the next one. The wait shrinks again while the link works.
+ * New connections lose the messages in flight, and cannot help against a slow disk or a slow link.
+ * So each replacement doubles the wait for the next one. The wait shrinks while the link works.
  */
 #ifndef SYNOD_KV_REPLICA_CLUSTER_LINK_MONITOR_H
 #define SYNOD_KV_REPLICA_CLUSTER_LINK_MONITOR_H
@@ -15,9 +15,9 @@
 #include "kv/replica/core/link_meter.h"
 
 struct link_stall {
-    bool connected;      /* The peer has answered since the last redial. */
-    uint64_t stalled_us; /* for how long the link has been stalled */
-    uint64_t backoff_us; /* what earlier redials add to the wait */
+    bool overdue;        /* This node has asked for new connections, and has none yet. */
+    uint64_t stalled_us; /* for how long the link has been stalled, since the last request */
+    uint64_t backoff_us; /* what earlier replacements add to the wait */
 };
 
 struct link_monitor {

@@ -395,6 +395,39 @@ TEST(test_transport_redial_says_hello_anew)
     run_until(b->frames == 1);
 }
 
+TEST(test_transport_replace_dials_again_after_a_probe)
+{
+    struct end *a;
+    struct end *b;
+    start_two(&a, &b);
+    transport_replace(a->t, 2);
+    assert_true(transport_connected(a->t, 2));
+    run_until(a->ups == 2);
+    assert_int_equal(a->downs, 1);
+    assert_int_equal(b->downs + b->refused, 0);
+    assert_int_equal(send_to(a, 2, "x"), OK);
+    transport_flush(a->t);
+    run_until(b->frames == 1);
+    transport_replace(a->t, 2); /* The tear-down must close this probe. */
+}
+
+/* The peer accepts this node, but the peer's certificate has expired. */
+TEST(test_transport_replace_keeps_the_connection_if_the_probe_fails)
+{
+    struct end *a;
+    struct end *b;
+    start_two(&a, &b);
+    a->refuse_answers = true;
+    for (uint32_t round = 1; round <= 2; round++) {
+        transport_replace(a->t, 2);
+        run_until(a->answers_refused == round);
+        assert_int_equal(send_to(a, 2, "x"), OK);
+        transport_flush(a->t);
+        run_until(b->frames == round || a->downs > 0);
+        assert_int_equal(a->downs, 0);
+    }
+}
+
 /* Left alone, the back-off would take hours for so many attempts. */
 TEST(test_transport_hurry_cuts_the_back_off_short)
 {

@@ -56,14 +56,16 @@ static void reconnect(void)
 
 TEST_FIXTURE(node_setup, node_teardown)
 
-TEST(test_redial_ends_each_kind_of_stall_once)
+TEST(test_redial_is_repeated_during_each_kind_of_stall)
 {
     start();
     for (enum says says = BLOCKED; says <= NOTHING; says++) {
         assert_int_equal(redials_in(7, says), 0);
+        assert_false(node_status().peers[0].stalled);
         assert_int_equal(redials_in(3, says), 1);
-        assert_int_equal(redials_in(60, says), 0); /* The transport is dialling. */
-        assert_int_equal(redials_in(9, WORKS), 0);
+        assert_int_equal(redials_in(25, says), 3);
+        assert_true(node_status().peers[0].stalled);
+        assert_int_equal(redials_in(1, WORKS), 0);
     }
 }
 
@@ -87,6 +89,8 @@ TEST(test_redial_that_does_not_help_doubles_the_wait_up_to_a_limit)
         assert_int_equal(redials_in(waits[i], NOTHING), 0);
         assert_int_equal(redials_in(1, NOTHING), 1);
     }
+    assert_int_equal(redials_in(256, WORKS), 0);
+    assert_int_equal(redials_in(10, NOTHING), 1);
 }
 
 TEST(test_redial_waits_for_a_longer_connect_timeout)
@@ -107,4 +111,5 @@ TEST(test_redial_reaches_all_silent_peers_but_not_after_an_own_pause)
     }
     assert_int_equal(node.redials[2], 1);
     assert_int_equal(node.redials[3], 1);
+    assert_int_equal(node.redials[NODE_SELF], 0);
 }
