@@ -97,7 +97,9 @@ def test_reads_pass_a_stalled_value():
     ],
 )
 def test_connections_that_carry_nothing_are_replaced(engine, nodes, victims, lanes):
-    with Cluster(nodes, engine, {"timing": {"election_ms": 500, "connect_timeout_ms": 500}}) as c:
+    # As with the defaults, the bulk lane's pings come often enough to keep a peer present.
+    timing = {"election_ms": 500, "gossip_ms": 50, "connect_timeout_ms": 500}
+    with Cluster(nodes, engine, {"timing": timing}) as c:
         valves = [valve for number, valve in start_behind_valves(c).items() if number in victims]
         c.put("key", "before")
         wait_for(lambda: all(len(v.open) == 2 * (nodes - 1) for v in valves), "both lanes of each peer")
