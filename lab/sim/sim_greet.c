@@ -141,8 +141,10 @@ static bool passes_probe(const struct sim *sim, uint32_t from, uint32_t to)
 void sim_greet_redial(struct sim *sim, struct node *n, uint32_t id)
 {
     struct sim_peer *peer = sim_greet_peer(n, id);
-    if (peer != NULL && peer->dialled == CONNECTION_UP && passes_probe(sim, n->number, peer->node) &&
-        passes_probe(sim, peer->node, n->number)) {
+    if (peer == NULL || peer->dialled != CONNECTION_UP) {
+        return;
+    }
+    if (passes_probe(sim, n->number, peer->node) && passes_probe(sim, peer->node, n->number)) {
         sim_network_break(sim, n->number, peer->node);
         redial_later(sim, n, peer);
     }
