@@ -169,6 +169,7 @@
     /* a removed member is no peer any more */                                                     \
     X(MEMBER_FAREWELL, "member_farewell", MARK_ANY)                                                \
     /* The connections to a peer are open, but have carried nothing for too long. */               \
+    X(MEMBER_PROBE, "member_probe", MARK_ANY)                                                      \
     X(MEMBER_REDIAL, "member_redial", MARK_ANY)                                                    \
     /* The replica: writes and calls. */                                                           \
     /* of a client's own session: the table knows it */                                            \

@@ -883,7 +883,7 @@ int replica_take(struct replica *r, struct replica_output *ret_output)
     list_splice_back(&ret_output->messages, &r->mailbox.out);
     ret_output->configuration = formation_write(&r->formation);
     ret_output->greet = formation_greet(&r->formation);
-    ret_output->redial = link_monitor_take_redial(&r->links);
+    link_monitor_take(&r->links, ret_output);
     ret_output->peers = members_take_changed(&r->members);
     return OK;
 }

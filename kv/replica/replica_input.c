@@ -309,6 +309,14 @@ void replica_peer_down(struct replica *r, uint32_t peer)
     }
 }
 
+void replica_probe_answered(struct replica *r, uint32_t peer)
+{
+    const struct peer *from = members_peer(&r->members, peer);
+    if (from != NULL) {
+        link_monitor_probe_answered(&r->links, from);
+    }
+}
+
 void replica_fragment_arrived(struct replica *r, uint32_t peer)
 {
     const struct peer *from = members_peer(&r->members, peer);
@@ -327,7 +335,7 @@ int replica_greet(struct replica *r, const struct node_key *key, const struct pe
 {
     const int err = handshake_receive(&r->handshake, key, hello, dialled, reached, why);
     const struct peer *peer = members_peer(&r->members, dialled);
-    if (err == OK && peer != NULL) {
+    if (err == OK && peer != NULL && !reached) {
         link_monitor_connected(&r->links, peer);
     }
     return err;

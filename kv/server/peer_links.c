@@ -107,11 +107,14 @@ void peer_links_recheck(struct peer_links *l)
     }
 }
 
-void peer_links_redial(struct peer_links *l, uint32_t peer)
+void peer_links_repair(struct peer_links *l, const struct replica_output *output)
 {
-    /* The faults of a local cluster drop no hellos, so a redial would let hellos cross a cut. */
-    if (l->faults == NULL || fault_filter_refresh(l->faults)->count == 0) {
-        transport_replace(l->transport, peer);
+    /* The faults of a local cluster drop no hellos, so a probe would let hellos cross a cut. */
+    if (output->probe != 0 && (l->faults == NULL || fault_filter_refresh(l->faults)->count == 0)) {
+        transport_probe(l->transport, output->probe);
+    }
+    if (output->redial != 0) {
+        transport_disconnect(l->transport, output->redial, "messages have stopped getting through");
     }
 }
 
@@ -302,8 +305,11 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
         return err;
     }
     memcpy(key.bytes, g->key, NODE_KEY_SIZE);
-    err = replica_greet(l->context->replica, &key, &hello, g->dialled,
-                        transport_connected(l->transport, hello.from), why);
+    const bool reached = transport_connected(l->transport, hello.from);
+    err = replica_greet(l->context->replica, &key, &hello, g->dialled, reached, why);
+    if (err == OK && dialled != NULL && reached) {
+        replica_probe_answered(l->context->replica, hello.from);
+    }
     if (err_is_fatal(err)) {
         struct error *error =
             server_fail(l->context, err, "data directory %s: %.*s", l->context->dir->path,

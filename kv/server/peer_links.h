@@ -100,8 +100,8 @@ void peer_links_update(struct peer_links *l);
 /* After a reload, disconnects the peers whose certificates are revoked or no longer trusted. */
 void peer_links_recheck(struct peer_links *l);
 
-/* Carries out replica_output.redial. */
-void peer_links_redial(struct peer_links *l, uint32_t peer);
+/* Carries out the output's `probe` and `redial`. */
+void peer_links_repair(struct peer_links *l, const struct replica_output *output);
 
 /* Sends the messages, and frees them. */
 void peer_links_send(struct peer_links *l, struct list *messages);

@@ -75,7 +75,7 @@ static void write_peers(const struct server *s, struct buf *out)
         const char *label; /* NULL: Local and Remote */
         const char *help;
     } metrics[] = {
-        {"etcd_network_active_peers", GAUGE, NULL, "1 while the peer's connection works."},
+        {"etcd_network_active_peers", GAUGE, NULL, "1 while connected, and not long stalled."},
         {"etcd_network_disconnected_peers_total", COUNTER, NULL, "Connections to the peer lost."},
         {"etcd_network_peer_sent_bytes_total", COUNTER, "To",
          "Bytes of messages sent to the peer."},

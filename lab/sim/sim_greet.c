@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/replica/replica_link.h"
 #include "lab/sim/sim_internal.h"
 
 enum { REDIAL_US = 50000, WHY_MAX = 4096, TOTAL_LOSS = 10000 };
@@ -137,14 +138,22 @@ static bool passes_probe(const struct sim *sim, uint32_t from, uint32_t to)
            sim->nodes[to].paused_until_us <= sim->now_us;
 }
 
-/* As transport_replace, except that the probe takes no time. */
-void sim_greet_redial(struct sim *sim, struct node *n, uint32_t id)
+/* The probe takes no time. */
+void sim_greet_probe(struct sim *sim, struct node *n, uint32_t id)
 {
-    struct sim_peer *peer = sim_greet_peer(n, id);
+    const struct sim_peer *peer = sim_greet_peer(n, id);
     if (peer == NULL || peer->dialled != CONNECTION_UP) {
         return;
     }
     if (passes_probe(sim, n->number, peer->node) && passes_probe(sim, peer->node, n->number)) {
+        replica_probe_answered(n->replica, id);
+    }
+}
+
+void sim_greet_redial(struct sim *sim, struct node *n, uint32_t id)
+{
+    struct sim_peer *peer = sim_greet_peer(n, id);
+    if (peer != NULL && peer->dialled == CONNECTION_UP) {
         sim_network_break(sim, n->number, peer->node);
         redial_later(sim, n, peer);
     }

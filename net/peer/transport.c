@@ -249,11 +249,17 @@ void transport_redial(struct transport *t)
     }
 }
 
-void transport_replace(struct transport *t, uint32_t peer)
+void transport_probe(struct transport *t, uint32_t peer)
 {
-    struct link *link = find_link(t, peer);
-    if (link != NULL) {
-        link_replace(link);
+    if (transport_connected(t, peer)) {
+        link_probe(find_link(t, peer));
+    }
+}
+
+void transport_disconnect(struct transport *t, uint32_t peer, const char *reason)
+{
+    if (transport_connected(t, peer)) {
+        link_disconnect(find_link(t, peer), reason);
     }
 }
 

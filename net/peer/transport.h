@@ -168,10 +168,12 @@ void transport_flush(struct transport *t);
  * answers. A connection that has not said hello yet is left alone: it will say the newest. */
 void transport_redial(struct transport *t);
 
-/* Replaces the connections that this node dialled to a connected peer, but only if new ones would
- * work: a certificate may have expired since. To find out, it first exchanges hellos on a probe,
- * which is a connection that neither end keeps. Only a probe that succeeds leads to on_link. */
-void transport_replace(struct transport *t, uint32_t peer);
+/* Tries whether a new connection to a connected peer would be accepted. The two exchange hellos on
+ * a probe, which is a connection that neither end keeps. Only on_hello hears of the answer. */
+void transport_probe(struct transport *t, uint32_t peer);
+
+/* Dials a connected peer again, as if the link had broken for this reason. */
+void transport_disconnect(struct transport *t, uint32_t peer, const char *reason);
 
 /* The peer has shown that it runs: ends a back-off from it after reconnect_min_ms at the latest. */
 void transport_hurry(struct transport *t, uint32_t peer);

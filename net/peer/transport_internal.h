@@ -134,13 +134,16 @@ struct link {
 /* Starts to connect in the next turn of the loop. The caller links it into its list. */
 struct link *link_new(struct transport_shared *shared, const struct transport_peer *peer);
 
-/* As transport_send, transport_flush, transport_redial, transport_replace and transport_hurry. */
+/* As transport_send, transport_flush, transport_redial and transport_hurry. */
 int link_send(struct link *link, enum transport_lane lane, struct bytes head,
               const struct bytes *parts, struct blob *const *owners, uint32_t count) MUST_USE;
 void link_flush(struct link *link);
 void link_redial(struct link *link);
-void link_replace(struct link *link);
 void link_hurry(struct link *link);
+
+/* As transport_probe and transport_disconnect. The link has to be connected. */
+void link_probe(struct link *link);
+void link_disconnect(struct link *link, const char *reason);
 
 bool link_connected(const struct link *link);
 bool link_has_urgent_lane(const struct link *link);

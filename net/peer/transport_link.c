@@ -12,7 +12,7 @@
  * These are the states of the bulk lane. Once it is UP, the link dials the same address again for
  * the urgent lane. If that attempt fails, the link stays up with one lane and tries again later.
  *
- * A probe (transport_replace) is a second link to the peer, which ends after one attempt. Its hello
+ * A probe (transport_probe) is a second link to the peer, which ends after one attempt. Its hello
  * says that the peer is not welcome, so the peer answers, but keeps the older connections.
  */
 
@@ -344,9 +344,7 @@ static void on_frame(void *owner, struct blob *body)
     uint32_t peer = 0;
     buf_init(&why, REASON_SIZE);
     int err = conn_hear_hello(o->conn, body, o->link.peer, &peer, &why);
-    if (!conn_closed(c) && o->probed != NULL && (err == OK || err == ERR_CLOSED)) {
-        link_failed(o->probed, "messages have stopped getting through");
-    } else if (!conn_closed(c) && err == OK) {
+    if (!conn_closed(c) && err == OK && o->probed == NULL) {
         link_up(o);
     } else if (!conn_closed(c)) {
         (void) snprintf(o->refusal, sizeof o->refusal, "%.*s", (int) why.size,
@@ -506,14 +504,21 @@ void link_redial(struct link *link)
     timer_start(o, 0);
 }
 
-void link_replace(struct link *link)
+void link_probe(struct link *link)
 {
     struct outgoing *o = outgoing_of(link);
-    if (o->state == LINK_UP && o->probe == NULL) {
+    ASSERT(o->state == LINK_UP);
+    if (o->probe == NULL) {
         const struct transport_peer peer = {.id = link->peer, .host = o->host, .port = o->port};
         o->probe = outgoing_of(link_new(o->shared, &peer));
         o->probe->probed = o;
     }
+}
+
+void link_disconnect(struct link *link, const char *reason)
+{
+    ASSERT(link_connected(link));
+    link_failed(outgoing_of(link), reason);
 }
 
 void link_hurry(struct link *link)

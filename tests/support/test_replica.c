@@ -375,10 +375,9 @@ static void collect(struct replica_output *out)
         node.configuration = *out->configuration;
     }
     node.greeted = node.greeted || out->greet;
-    if (out->redial != 0) {
-        ASSERT(out->redial < ARRAY_SIZE(node.redials));
-        node.redials[out->redial]++;
-    }
+    ASSERT(out->probe <= NODES_MAX && out->redial <= NODES_MAX);
+    node.probes[out->probe]++;
+    node.redials[out->redial]++;
 }
 
 void node_turn(void)

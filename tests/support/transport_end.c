@@ -50,10 +50,7 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
 {
     struct end *n = ctx;
     uint32_t from = g->body.size == 4 ? enc_get_u32(g->body.data) : NOBODY;
-    if (g->dialled != 0 && n->refuse_answers) {
-        n->answers_refused++;
-        return ERR_INVALID;
-    }
+    n->answers += g->dialled != 0;
     if (from == NOBODY || (g->dialled != 0 && g->dialled != from)) {
         return buf_printf(why, "answers as node %u", from) == OK ? ERR_MISMATCH : ERR_LIMIT;
     }

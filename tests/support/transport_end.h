@@ -25,6 +25,7 @@ struct end {
     uint32_t last_peer;
     struct buf last; /* the latest body */
     uint32_t hellos; /* said */
+    uint32_t answers; /* heard from nodes that this one has dialled */
     uint32_t last_to;
     uint8_t last_key[TLS_KEY_SIZE];
     uint32_t ups;
@@ -34,8 +35,6 @@ struct end {
     char reason[128];
     uint32_t refused;
     char refused_reason[128];
-    uint32_t answers_refused; /* counts the answers that refuse_answers has turned down */
-    bool refuse_answers;
     bool refuse_frames;
     bool close_in_frame;
 };

@@ -4,8 +4,8 @@
 #include "base/mem.h"
 
 enum {
-    STALL_TIMEOUTS = 4, /* TCP's own timeout and an election both come well before a redial */
-    BACKOFF_MAX = 31,   /* in multiples of the first wait */
+    PROBE_TIMEOUTS = 3, /* TCP's own timeout and an election both come well before a probe. */
+    BACKOFF_MAX = 31,   /* in multiples of the first wait for a probe */
 };
 
 void link_monitor_forget(struct link_monitor *m, const struct peer *peer)
@@ -13,20 +13,23 @@ void link_monitor_forget(struct link_monitor *m, const struct peer *peer)
     m->stalls[peer->slot] = (struct link_stall) {0};
 }
 
-static uint64_t first_wait_us(const struct context *ctx)
+static void stall_end(struct link_stall *stall, uint64_t backoff_us)
 {
-    return STALL_TIMEOUTS * u64_max(ctx->options.connect_timeout_us, context_peer_timeout_us(ctx));
+    *stall = (struct link_stall) {.backoff_us = backoff_us};
 }
 
 void link_monitor_connected(struct link_monitor *m, const struct peer *peer)
 {
-    const uint64_t wait_us = first_wait_us(m->ctx);
+    stall_end(&m->stalls[peer->slot], m->stalls[peer->slot].backoff_us);
+}
+
+void link_monitor_probe_answered(struct link_monitor *m, const struct peer *peer)
+{
     struct link_stall *stall = &m->stalls[peer->slot];
     if (stall->overdue) {
-        stall->backoff_us = u64_min(2 * stall->backoff_us + wait_us, BACKOFF_MAX * wait_us);
+        stall->answered = true;
+        stall->waited_us = 0;
     }
-    stall->overdue = false;
-    stall->stalled_us = 0;
 }
 
 static bool is_stalled(const struct link_monitor *m, const struct peer *peer)
@@ -43,28 +46,32 @@ static bool is_stalled(const struct link_monitor *m, const struct peer *peer)
 void link_monitor_tick(struct link_monitor *m)
 {
     const struct context *ctx = m->ctx;
+    const uint64_t timeout_us =
+        u64_max(ctx->options.connect_timeout_us, context_peer_timeout_us(ctx));
+    const uint64_t wait_us = PROBE_TIMEOUTS * timeout_us;
     for (uint32_t i = 0; i < m->members->count; i++) {
         const struct peer *peer = &m->members->peers[i];
         struct link_stall *stall = &m->stalls[peer->slot];
+        stall->waited_us += ctx->round_us;
         if (!is_stalled(m, peer)) {
-            const uint64_t backoff_us =
-                stall->backoff_us - u64_min(stall->backoff_us, ctx->round_us);
-            *stall = (struct link_stall) {.backoff_us = backoff_us};
-            continue;
-        }
-        stall->stalled_us += ctx->round_us;
-        if (stall->stalled_us > first_wait_us(ctx) + stall->backoff_us && m->redial == 0) {
+            stall_end(stall, stall->backoff_us - u64_min(stall->backoff_us, ctx->round_us));
+        } else if (stall->answered && stall->waited_us > timeout_us && m->redial == 0) {
             context_mark(ctx, MARK_MEMBER_REDIAL);
             m->redial = peer->id;
+            stall_end(stall, u64_min(2 * stall->backoff_us + wait_us, BACKOFF_MAX * wait_us));
+        } else if (stall->waited_us > wait_us + stall->backoff_us && m->probe == 0) {
+            context_mark(ctx, MARK_MEMBER_PROBE);
+            m->probe = peer->id;
             stall->overdue = true;
-            stall->stalled_us = 0;
+            stall->waited_us = 0;
         }
     }
 }
 
-uint32_t link_monitor_take_redial(struct link_monitor *m)
+void link_monitor_take(struct link_monitor *m, struct replica_output *ret_output)
 {
-    const uint32_t peer = m->redial;
+    ret_output->probe = m->probe;
+    ret_output->redial = m->redial;
+    m->probe = 0;
     m->redial = 0;
-    return peer;
 }

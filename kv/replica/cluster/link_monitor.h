@@ -3,11 +3,13 @@
  *
  * TCP cannot notice a proxy that acknowledges data and then drops it. But a peer sends reports
  * (link_meter.h) only while this node's gossip reaches it, and they say whether the bulk lane is
- * blocked. A link is stalled while no reports come, or while that lane is blocked. During a long
- * stall, this node regularly asks the driver for new connections.
+ * blocked. A link is stalled while no reports come, or while that lane is blocked.
  *
- * New connections lose the messages in flight, and cannot help against a slow disk or a slow link.
- * So each replacement doubles the wait for the next one. The wait shrinks while the link works.
+ * A redial loses the messages in flight, and fails if a certificate has expired since the last one.
+ * So during a long stall, this node first tries a new connection, which is called a probe. It
+ * redials only if the stall outlasts the probe's answer, because a paused peer answers when it
+ * resumes. A redial cannot help against a slow disk or a slow link, so each one doubles the wait
+ * for the next probe. That wait shrinks again while the link works.
  */
 #ifndef SYNOD_KV_REPLICA_CLUSTER_LINK_MONITOR_H
 #define SYNOD_KV_REPLICA_CLUSTER_LINK_MONITOR_H
@@ -15,9 +17,10 @@
 #include "kv/replica/core/link_meter.h"
 
 struct link_stall {
-    bool overdue;        /* This node has asked for new connections, and has none yet. */
-    uint64_t stalled_us; /* for how long the link has been stalled, since the last request */
-    uint64_t backoff_us; /* what earlier replacements add to the wait */
+    bool overdue;        /* This node has asked for a probe in this stall. */
+    bool answered;       /* The peer has answered that probe. */
+    uint64_t waited_us;  /* since the stall began, or since the last probe or answer */
+    uint64_t backoff_us; /* what earlier redials add to the wait for a probe */
 };
 
 struct link_monitor {
@@ -26,18 +29,20 @@ struct link_monitor {
     const struct link_meter *meter;
 
     struct link_stall stalls[NODES_MAX]; /* by peer.slot */
-    uint32_t redial;                     /* the peer for the next replica_output.redial, or 0 */
+    uint32_t probe;                      /* for the next replica_output */
+    uint32_t redial;                     /* for the next replica_output */
 };
 
 void link_monitor_forget(struct link_monitor *m, const struct peer *peer);
 
 /* The peer has answered the hello on a new connection. */
 void link_monitor_connected(struct link_monitor *m, const struct peer *peer);
+void link_monitor_probe_answered(struct link_monitor *m, const struct peer *peer);
 
 /* Call it once in each round of gossip. */
 void link_monitor_tick(struct link_monitor *m);
 
-/* Returns `redial`, and clears it. */
-uint32_t link_monitor_take_redial(struct link_monitor *m);
+/* Moves `probe` and `redial` into the output. */
+void link_monitor_take(struct link_monitor *m, struct replica_output *ret_output);
 
 #endif

@@ -395,37 +395,23 @@ TEST(test_transport_redial_says_hello_anew)
     run_until(b->frames == 1);
 }
 
-TEST(test_transport_replace_dials_again_after_a_probe)
+TEST(test_transport_probe_leaves_the_connection_alone)
 {
     struct end *a;
     struct end *b;
     start_two(&a, &b);
-    transport_replace(a->t, 2);
-    assert_true(transport_connected(a->t, 2));
-    run_until(a->ups == 2);
-    assert_int_equal(a->downs, 1);
-    assert_int_equal(b->downs + b->refused, 0);
-    assert_int_equal(send_to(a, 2, "x"), OK);
-    transport_flush(a->t);
-    run_until(b->frames == 1);
-    transport_replace(a->t, 2); /* The tear-down must close this probe. */
-}
-
-/* The peer accepts this node, but the peer's certificate has expired. */
-TEST(test_transport_replace_keeps_the_connection_if_the_probe_fails)
-{
-    struct end *a;
-    struct end *b;
-    start_two(&a, &b);
-    a->refuse_answers = true;
     for (uint32_t round = 1; round <= 2; round++) {
-        transport_replace(a->t, 2);
-        run_until(a->answers_refused == round);
+        transport_probe(a->t, 2);
+        run_until(a->answers == 1 + round);
         assert_int_equal(send_to(a, 2, "x"), OK);
         transport_flush(a->t);
         run_until(b->frames == round || a->downs > 0);
-        assert_int_equal(a->downs, 0);
+        assert_int_equal(a->downs + b->refused, 0);
     }
+    transport_probe(a->t, 2); /* The disconnect has to close this probe. */
+    transport_disconnect(a->t, 2, "stalled");
+    assert_string_equal(a->reason, "stalled");
+    run_until(a->ups == 2);
 }
 
 /* Left alone, the back-off would take hours for so many attempts. */

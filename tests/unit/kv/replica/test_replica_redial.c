@@ -3,6 +3,7 @@
  */
 #include "kv/replica/core/link_meter.h"
 #include "kv/replica/core/replica_messages.h"
+#include "kv/replica/replica_link.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 
@@ -24,10 +25,10 @@ static void gossip(uint32_t from, enum says says)
     value_unref(report);
 }
 
-/* Returns how often node 2 was redialled in this time. */
-static uint32_t redials_in(uint32_t seconds, enum says says)
+/* Returns how often node 2 was probed in this time. */
+static uint32_t probes_in(uint32_t seconds, enum says says)
 {
-    node.redials[2] = 0;
+    node.probes[2] = 0;
     for (uint32_t round = 0; round < seconds * (SECOND / ROUND_US); round++) {
         if (says != NOTHING) {
             gossip(2, says);
@@ -36,8 +37,8 @@ static uint32_t redials_in(uint32_t seconds, enum says says)
         node_pass(ROUND_US);
         node_forget_sent();
     }
-    assert_int_equal(node.redials[3], 0);
-    return node.redials[2];
+    assert_int_equal(node.probes[3] + node.probes[NODE_SELF], 0);
+    return node.probes[2];
 }
 
 static void start(void)
@@ -45,71 +46,71 @@ static void start(void)
     node.options.gossip_us = ROUND_US;
     node.options.consensus.election_us = SECOND;
     node_start_leading();
-    assert_int_equal(redials_in(2, WORKS), 0);
-}
-
-static void reconnect(void)
-{
-    const struct peer_hello hello = node_hello(2);
-    assert_ok(node_greet(&hello, 2));
+    assert_int_equal(probes_in(2, WORKS), 0);
 }
 
 TEST_FIXTURE(node_setup, node_teardown)
 
-TEST(test_redial_is_repeated_during_each_kind_of_stall)
+TEST(test_redial_waits_for_an_answer_to_the_probes_of_each_kind_of_stall)
 {
     start();
     for (enum says says = BLOCKED; says <= NOTHING; says++) {
-        assert_int_equal(redials_in(7, says), 0);
+        assert_int_equal(probes_in(5, says), 0);
         assert_false(node_status().peers[0].stalled);
-        assert_int_equal(redials_in(3, says), 1);
-        assert_int_equal(redials_in(25, says), 3);
+        assert_int_equal(probes_in(3, says), 1);
+        assert_int_equal(probes_in(19, says), 3);
         assert_true(node_status().peers[0].stalled);
-        assert_int_equal(redials_in(1, WORKS), 0);
+        assert_int_equal(probes_in(1, WORKS), 0);
     }
+    assert_int_equal(node.redials[2], 0);
 }
 
-TEST(test_redial_spares_a_slow_link_and_a_stall_that_passes)
+TEST(test_redial_spares_a_slow_link_and_a_peer_that_resumes)
 {
     start();
-    assert_int_equal(redials_in(60, SLOW), 0);
-    for (int i = 0; i < 3; i++) {
-        assert_int_equal(redials_in(7, NOTHING), 0);
-        assert_int_equal(redials_in(1, WORKS), 0);
-    }
+    assert_int_equal(probes_in(60, SLOW), 0);
+    assert_int_equal(probes_in(11, NOTHING), 1);
+    replica_probe_answered(node.replica, 2);
+    assert_int_equal(probes_in(1, DEAF) + probes_in(1, SLOW), 0);
+    replica_probe_answered(node.replica, 2); /* This answer is too late to count. */
+    assert_int_equal(probes_in(5, NOTHING), 0);
+    assert_int_equal(node.redials[2], 0);
 }
 
 TEST(test_redial_that_does_not_help_doubles_the_wait_up_to_a_limit)
 {
-    const uint32_t waits[] = {16, 32, 64, 128, 256, 256};
+    const uint32_t waits[] = {12, 24, 48, 96, 192, 192};
     start();
-    assert_int_equal(redials_in(10, NOTHING), 1);
+    const struct peer_hello hello = node_hello(2);
+    assert_int_equal(probes_in(8, NOTHING), 1);
     for (size_t i = 0; i < ARRAY_SIZE(waits); i++) {
-        reconnect();
-        assert_int_equal(redials_in(waits[i], NOTHING), 0);
-        assert_int_equal(redials_in(1, NOTHING), 1);
+        replica_probe_answered(node.replica, 2);
+        assert_int_equal(probes_in(3, NOTHING), 0);
+        assert_int_equal(node.redials[2], i + 1);
+        assert_ok(node_greet(&hello, 2));
+        assert_int_equal(probes_in(waits[i], NOTHING), 0);
+        assert_int_equal(probes_in(1, NOTHING), 1);
     }
-    assert_int_equal(redials_in(256, WORKS), 0);
-    assert_int_equal(redials_in(10, NOTHING), 1);
+    assert_int_equal(probes_in(192, WORKS), 0);
+    assert_int_equal(probes_in(8, NOTHING), 1);
 }
 
 TEST(test_redial_waits_for_a_longer_connect_timeout)
 {
     node.options.connect_timeout_us = 10 * SECOND;
     start();
-    assert_int_equal(redials_in(40, NOTHING), 0);
-    assert_int_equal(redials_in(2, NOTHING), 1);
+    assert_int_equal(probes_in(30, NOTHING), 0);
+    assert_int_equal(probes_in(2, NOTHING), 1);
 }
 
-TEST(test_redial_reaches_all_silent_peers_but_not_after_an_own_pause)
+TEST(test_redial_probes_all_silent_peers_but_not_after_an_own_pause)
 {
     start();
     node_pass(60 * SECOND);
-    assert_int_equal(node.redials[2] + node.redials[3], 0);
-    for (int round = 0; round < 10 * SECOND / ROUND_US; round++) {
+    assert_int_equal(node.probes[2] + node.probes[3], 0);
+    for (int round = 0; round < 8 * SECOND / ROUND_US; round++) {
         node_pass(ROUND_US);
     }
-    assert_int_equal(node.redials[2], 1);
-    assert_int_equal(node.redials[3], 1);
-    assert_int_equal(node.redials[NODE_SELF], 0);
+    assert_int_equal(node.probes[2], 1);
+    assert_int_equal(node.probes[3], 1);
 }
