@@ -168,7 +168,7 @@ void transport_flush(struct transport *t);
  * answers. A connection that has not said hello yet is left alone: it will say the newest. */
 void transport_redial(struct transport *t);
 
-/* Tries whether a new connection to a connected peer would be accepted. The two exchange hellos on
+/* Tests whether a new connection to a connected peer would be accepted. The two exchange hellos on
  * a probe, which is a connection that neither end keeps. Only on_hello hears of the answer. */
 void transport_probe(struct transport *t, uint32_t peer);
 

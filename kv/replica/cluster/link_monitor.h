@@ -5,11 +5,11 @@
  * (link_meter.h) only while this node's gossip reaches it, and they say whether the bulk lane is
  * blocked. A link is stalled while no reports come, or while that lane is blocked.
  *
- * A redial loses the messages in flight, and fails if a certificate has expired since the last one.
- * So during a long stall, this node first tries a new connection, which is called a probe. It
- * redials only if the stall outlasts the probe's answer, because a paused peer answers when it
- * resumes. A redial cannot help against a slow disk or a slow link, so each one doubles the wait
- * for the next probe. That wait shrinks again while the link works.
+ * A redial loses the messages in flight, and fails if a certificate has expired since the link was
+ * dialled. So during a long stall, this node first tries a new connection, which is called a probe.
+ * It redials only if the stall outlasts the probe's answer by a timeout, because a paused peer
+ * answers when it resumes. A redial cannot help against a slow disk or a slow link, so each one
+ * doubles the wait for the next probe. That wait shrinks again while the link works.
  */
 #ifndef SYNOD_KV_REPLICA_CLUSTER_LINK_MONITOR_H
 #define SYNOD_KV_REPLICA_CLUSTER_LINK_MONITOR_H
@@ -35,7 +35,7 @@ struct link_monitor {
 
 void link_monitor_forget(struct link_monitor *m, const struct peer *peer);
 
-/* The peer has answered the hello on a new connection. */
+/* The peer has answered the hello on a new connection that is not a probe. */
 void link_monitor_connected(struct link_monitor *m, const struct peer *peer);
 void link_monitor_probe_answered(struct link_monitor *m, const struct peer *peer);
 

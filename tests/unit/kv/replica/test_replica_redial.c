@@ -72,8 +72,9 @@ TEST(test_redial_spares_a_slow_link_and_a_peer_that_resumes)
     assert_int_equal(probes_in(11, NOTHING), 1);
     replica_probe_answered(node.replica, 2);
     assert_int_equal(probes_in(1, DEAF) + probes_in(1, SLOW), 0);
-    replica_probe_answered(node.replica, 2); /* This answer is too late to count. */
-    assert_int_equal(probes_in(5, NOTHING), 0);
+    assert_int_equal(probes_in(2, NOTHING), 0);
+    replica_probe_answered(node.replica, 2); /* This answer belongs to the earlier stall. */
+    assert_int_equal(probes_in(3, NOTHING), 0);
     assert_int_equal(node.redials[2], 0);
 }
 
