@@ -109,9 +109,12 @@ void peer_links_recheck(struct peer_links *l)
 
 void peer_links_repair(struct peer_links *l, const struct replica_output *output)
 {
-    /* The faults of a local cluster drop no hellos, so a probe would let hellos cross a cut. */
-    if (output->probe != 0 && (l->faults == NULL || fault_filter_refresh(l->faults)->count == 0)) {
-        transport_probe(l->transport, output->probe);
+    if (output->probe != 0) {
+        /* A local cluster's faults drop no hellos, so a probe would let hellos cross a cut. */
+        const bool injected = l->faults != NULL && fault_filter_refresh(l->faults)->count > 0;
+        if (!injected) {
+            transport_probe(l->transport, output->probe);
+        }
     }
     if (output->redial != 0) {
         transport_disconnect(l->transport, output->redial, "messages have stopped getting through");

@@ -13,14 +13,14 @@ void link_monitor_forget(struct link_monitor *m, const struct peer *peer)
     m->stalls[peer->slot] = (struct link_stall) {0};
 }
 
-static void stall_end(struct link_stall *stall, uint64_t backoff_us)
+static void stall_end(struct link_stall *stall)
 {
-    *stall = (struct link_stall) {.backoff_us = backoff_us};
+    *stall = (struct link_stall) {.backoff_us = stall->backoff_us};
 }
 
 void link_monitor_connected(struct link_monitor *m, const struct peer *peer)
 {
-    stall_end(&m->stalls[peer->slot], m->stalls[peer->slot].backoff_us);
+    stall_end(&m->stalls[peer->slot]);
 }
 
 void link_monitor_probe_answered(struct link_monitor *m, const struct peer *peer)
@@ -35,7 +35,10 @@ void link_monitor_probe_answered(struct link_monitor *m, const struct peer *peer
 static bool is_stalled(const struct link_monitor *m, const struct peer *peer)
 {
     const struct link_record *link = &m->meter->links[peer->slot];
-    if (peer->id == m->ctx->self || peer->differs != 0) {
+    if (peer->id == m->ctx->self) {
+        return false;
+    }
+    if (peer->differs != 0) {
         return false; /* Nodes whose states differ send each other no reports. */
     }
     return link->report_us == 0 || link->blocked ||
@@ -54,11 +57,13 @@ void link_monitor_tick(struct link_monitor *m)
         struct link_stall *stall = &m->stalls[peer->slot];
         stall->waited_us += ctx->round_us;
         if (!is_stalled(m, peer)) {
-            stall_end(stall, stall->backoff_us - u64_min(stall->backoff_us, ctx->round_us));
+            stall->backoff_us -= u64_min(stall->backoff_us, ctx->round_us);
+            stall_end(stall);
         } else if (stall->answered && stall->waited_us > timeout_us && m->redial == 0) {
             context_mark(ctx, MARK_MEMBER_REDIAL);
             m->redial = peer->id;
-            stall_end(stall, u64_min(2 * stall->backoff_us + wait_us, BACKOFF_MAX * wait_us));
+            stall->backoff_us = u64_min(2 * stall->backoff_us + wait_us, BACKOFF_MAX * wait_us);
+            stall_end(stall);
         } else if (stall->waited_us > wait_us + stall->backoff_us && m->probe == 0) {
             context_mark(ctx, MARK_MEMBER_PROBE);
             m->probe = peer->id;
