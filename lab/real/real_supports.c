@@ -41,6 +41,9 @@ static const char *refusal(const struct scenario_step *step, const struct real_o
         if (step->mtu != 0) {
             return "only the simulator loses messages by their size";
         }
+        if (step->blackhole == SWITCH_ON) {
+            return "only the simulator drops the data of open connections";
+        }
         return step->duplicate_permyriad > 0 ? "TCP never delivers duplicates" : NULL;
     case STEP_CLOG:
         return o->netns ? "a namespace cannot delay packets; use the proxy" : NULL;

@@ -37,6 +37,7 @@ struct link_state {
     bool cut;                   /* nothing arrives */
     struct scenario_span delay; /* drawn for each message (real processes: chunk of bytes) */
     bool reorder;               /* datagrams instead of TCP; only in the simulator */
+    bool blackhole;             /* Open connections lose everything. Only the simulator has it. */
     bool fast_retransmit;       /* the proxy repairs losses as in tcp_loss.h */
     uint32_t loss_permyriad;
     uint32_t duplicate_permyriad;

@@ -167,6 +167,7 @@ static void add_quality(struct scenario_step *sum, const struct scenario_step *s
     sum->omitted &= step->omitted;
     sum->rate = step->rate != 0 ? step->rate : sum->rate;
     sum->mtu = step->mtu != 0 ? step->mtu : sum->mtu;
+    sum->blackhole = step->blackhole != SWITCH_UNSAID ? step->blackhole : sum->blackhole;
     sum->reorder = step->reorder != REORDER_UNSAID ? step->reorder : sum->reorder;
 }
 
@@ -204,6 +205,7 @@ bool overlap_link(const struct run *r, uint32_t from, uint32_t to, struct link_s
         state.duplicate_permyriad = sum.duplicate_permyriad;
         state.rate = sum.rate != 0 ? sum.rate : state.rate;
         state.mtu = sum.mtu;
+        state.blackhole = sum.blackhole == SWITCH_ON;
         state.reorder = scenario_reorders(s, &sum);
     }
     if (broken) {

@@ -241,6 +241,28 @@ void swarm_long_lead(struct swarm *w)
     swarm_add(w, freeze);
 }
 
+/* After the other faults, which would break the connections too soon, those to one node carry
+ * nothing. Often that lasts long enough for a redial (link_monitor.h). */
+void swarm_blackhole(struct swarm *w)
+{
+    enum { PERCENT = 25, BEGIN_US = 3000000, LONGEST_US = 20000000 };
+    swarm_domain(w, DOMAIN_BLACKHOLE);
+    struct scenario_step step = {.kind = STEP_QUALITY,
+                                 .a = SCENARIO_NODE_ALL,
+                                 .delay = w->s->delay,
+                                 .blackhole = SWITCH_ON};
+    step.b = swarm_node(w);
+    step.both = swarm_chance(w, 50);
+    step.for_us = swarm_draw(w, 1, LONGEST_US);
+    const uint64_t more_us = BEGIN_US + step.for_us + 1;
+    if (!swarm_chance(w, PERCENT) || w->s->nodes == 1 || swarm_is_calm(w) ||
+        !can_go_on_calmly(w, more_us)) {
+        return;
+    }
+    step.at_us = go_on_calmly(w, more_us) + BEGIN_US;
+    swarm_add(w, step);
+}
+
 /* Most nodes get the new program. Around each raise, one may get the old one again (U1, U2). */
 void swarm_upgrades(struct swarm *w)
 {

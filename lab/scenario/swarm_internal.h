@@ -52,6 +52,7 @@ enum swarm_domain {
     DOMAIN_STOPS,
     DOMAIN_LONG_LEAD,
     DOMAIN_SLOW_ELECTION,
+    DOMAIN_BLACKHOLE,
 };
 
 struct swarm {
@@ -124,6 +125,8 @@ void swarm_memory(struct swarm *w);
 void swarm_space(struct swarm *w);
 /* Sometimes stops nodes gracefully, unless the seed is calm. Comes after the other faults. */
 void swarm_stops(struct swarm *w);
+/* Sometimes lets the connections to one node carry nothing. Comes after the other faults. */
+void swarm_blackhole(struct swarm *w);
 /* Sometimes hides files from running nodes. It may prolong the run, so it follows all faults. */
 void swarm_files(struct swarm *w);
 /* Sometimes prolongs the run by an election that fails on slow disks. Comes after the files. */

@@ -109,7 +109,8 @@ static bool is_calm(const struct sim *sim)
     for (uint32_t a = 1; a <= s->nodes; a++) {
         for (uint32_t b = 1; b <= s->nodes; b++) {
             const struct link_state *link = &sim->links[a][b].state;
-            const bool loses = link->cut || link->loss_permyriad != 0 || link->mtu != 0;
+            const bool loses =
+                link->cut || link->loss_permyriad != 0 || link->mtu != 0 || link->blackhole;
             const bool delays = link->clog_until_us > sim->now_us ||
                                 link->delay.max > s->options[OPTION_ELECTION] / 4;
             if (loses || delays || sim->nodes[a].factor > 1 || sim->nodes[a].delay_us > 0) {

@@ -228,6 +228,37 @@ TEST(test_links_lost_packet_delays_a_tcp_stream_and_no_engine_sends_it_again)
     assert_int_equal(r.marks[MARK_RAFT_APPEND_REFUSED], 0);
 }
 
+TEST(test_links_blackhole_ends_with_a_redial_or_with_the_fault)
+{
+    static const char *const engines[] = {"paxos", "multipaxos", "raft"};
+    static const struct {
+        const char *lines;
+        bool redials;
+    } cases[] = {
+        {"at 4s link all<->all blackhole on\nexpect available within 13s", true},
+        {"at 4s link all->2 blackhole on\nexpect available within 13s", true},
+        {"at 4s link all<->all blackhole on for 3s\nexpect available within 6s", false},
+        {"at 4s pause 2 for 15s", false},
+    };
+    for (size_t e = 0; e < ARRAY_SIZE(engines); e++) {
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+            char text[256];
+            struct scenario s;
+            struct run_result r;
+            (void) snprintf(text, sizeof text,
+                            "scenario 3\nengine %s\nlength 25s\n"
+                            "clients 6 think 100ms probes on\n%s\n",
+                            engines[e], cases[i].lines);
+            assert_int_equal(scenario_parse(bytes_str(text), &s, NULL), OK);
+            sim_execute(&s, NULL, &r);
+            scenario_release(&s);
+            if (r.red || (r.marks[MARK_MEMBER_REDIAL] > 0) != cases[i].redials) {
+                fail_msg("%s: %s", text, r.red ? r.text : "other redials than expected");
+            }
+        }
+    }
+}
+
 TEST(test_links_expectations_fail_only_if_they_are_missed)
 {
     static const struct {
