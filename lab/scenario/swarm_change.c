@@ -241,8 +241,8 @@ void swarm_long_lead(struct swarm *w)
     swarm_add(w, freeze);
 }
 
-/* After the other faults, which would break the connections too soon, those to one node carry
- * nothing. Often that lasts long enough for a redial (link_monitor.h). */
+/* Lets the connections to one node carry nothing, often for long enough that its peers redial.
+ * This fault comes last, because other faults would break the connections too soon. */
 void swarm_blackhole(struct swarm *w)
 {
     enum { PERCENT = 25, BEGIN_US = 3000000, LONGEST_US = 20000000 };

@@ -259,6 +259,15 @@ TEST(test_links_blackhole_ends_with_a_redial_or_with_the_fault)
     }
 }
 
+TEST(test_links_blackhole_hides_a_crash)
+{
+    struct run_result r;
+    run_raft("at 1s crash leader", &r);
+    assert_true(r.marks[MARK_FAILOVER] > 0);
+    run_raft("at 990ms link all<->all blackhole on\nat 1s crash leader", &r);
+    assert_int_equal(r.marks[MARK_FAILOVER], 0);
+}
+
 TEST(test_links_expectations_fail_only_if_they_are_missed)
 {
     static const struct {
