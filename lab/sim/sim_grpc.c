@@ -154,7 +154,10 @@ static void load_failed(struct sim_grpc *g, const struct pipe_call *call, int er
 static void judge_end(struct sim_grpc *g, const struct pipe_call *call, int status,
                       struct bytes text)
 {
-    const int err = error_of(status, text);
+    /* A node resets a read whose deadline passes inside the response. The load has no deadlines. */
+    const bool reset =
+        status == GRPC_CANCELED && call->tag == TAG_RANGE && call->client->role == CLIENT_OF_RUN;
+    const int err = reset ? ERR_TIMEOUT : error_of(status, text);
     const void *response = err == OK ? decode(g->sim, call->tag, call->answer) : NULL;
     if (err == ERR_MALFORMED) {
         run_fail(g->sim->run, "A1", "a call of %s ends with %s: %.*s", methods[call->tag].path,

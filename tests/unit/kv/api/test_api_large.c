@@ -147,6 +147,26 @@ TEST(test_api_large_answer_that_is_not_read_costs_little_and_is_waited_for)
 }
 
 /* Else all would hold nearly their whole size at once. */
+/* A proxy may shorten the deadline, and etcd's client would repeat a write that it ends. */
+TEST(test_api_large_answer_of_an_applied_write_outlives_the_deadline)
+{
+    start();
+    front.timeout_us = SECOND;
+    struct front_call *read = front_unary(CLIENT_RANGE, EVERY());
+    struct front_call *wrote =
+        front_unary(CLIENT_TXN, API_TXN(API_THEN(API_OP(API_PUT("a", "1")), API_OP(EVERY()))));
+    grpc_hold(front.client, read->id, true);
+    grpc_hold(front.client, wrote->id, true);
+    front_settle();
+    node.now_us += 2 * SECOND;
+    front_settle();
+    assert_int_equal(read->status, GRPC_CANCELED);
+    grpc_hold(front.client, wrote->id, false);
+    front_settle();
+    assert_int_equal(wrote->status, GRPC_OK);
+    assert_non_null(front_take(wrote, &api__txn_response__descriptor));
+}
+
 TEST(test_api_large_answers_beyond_their_memory_go_one_by_one)
 {
     struct front_call *calls[3];
