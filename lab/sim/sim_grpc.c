@@ -154,9 +154,11 @@ static void load_failed(struct sim_grpc *g, const struct pipe_call *call, int er
 static void judge_end(struct sim_grpc *g, const struct pipe_call *call, int status,
                       struct bytes text)
 {
-    /* A node resets a read whose deadline passes inside the response. The load has no deadlines. */
+    /* A node resets a call that has only read if its deadline passes inside the response. Only the
+     * run's clients set deadlines. */
+    const bool may_only_read = call->tag == TAG_RANGE || call->tag == TAG_TXN;
     const bool reset =
-        status == GRPC_CANCELED && call->tag == TAG_RANGE && call->client->role == CLIENT_OF_RUN;
+        status == GRPC_CANCELED && may_only_read && call->client->role == CLIENT_OF_RUN;
     const int err = reset ? ERR_TIMEOUT : error_of(status, text);
     const void *response = err == OK ? decode(g->sim, call->tag, call->answer) : NULL;
     if (err == ERR_MALFORMED) {

@@ -146,7 +146,6 @@ TEST(test_api_large_answer_that_is_not_read_costs_little_and_is_waited_for)
     assert_false(api_calls_open(front.api));
 }
 
-/* Else all would hold nearly their whole size at once. */
 /* A proxy may shorten the deadline, and etcd's client would repeat a write that it ends. */
 TEST(test_api_large_answer_of_an_applied_write_outlives_the_deadline)
 {
@@ -167,6 +166,7 @@ TEST(test_api_large_answer_of_an_applied_write_outlives_the_deadline)
     assert_non_null(front_take(wrote, &api__txn_response__descriptor));
 }
 
+/* Else all would hold nearly their whole size at once. */
 TEST(test_api_large_answers_beyond_their_memory_go_one_by_one)
 {
     struct front_call *calls[3];
