@@ -17,12 +17,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # A commit gets .ci/run. Once a week, and when started by hand, each part of `make release-check` gets a job.
+        # Each stage of .ci/run gets a job. Once a week, and when started by hand, each part of `make release-check` does.
         part: >-
           ${{ fromJSON((github.event_name == 'workflow_dispatch' || github.event_name == 'schedule') &&
           '["fresh-seeds", "fresh-search", "memory-mix", "fuzz", "mutants",
           "plain-mutants", "check-doc-figures", "built-in-scripts", "tsan-test", "test-release",
-          "test-kubelets", "test-new-debian", "test-without-root", "portability"]' || '["ci"]') }}
+          "test-kubelets", "test-new-debian", "test-without-root", "portability"]' || '["quick", "rest", "asan", "lint"]') }}
+    env:
+      PART: ${{ matrix.part }}
+      RELEASE_CHECK: ${{ github.event_name == 'workflow_dispatch' || github.event_name == 'schedule' }}
     # The packages and instruction counts are those of Debian 12. The tests create namespaces, mounts and loop
     # devices, and need an init process that reaps orphans.
     container:
@@ -42,21 +45,21 @@ jobs:
           go-version: '1.27'
           cache: false
       - uses: actions/setup-node@v7
-        if: matrix.part != 'ci'
+        if: env.RELEASE_CHECK == 'true'
         with:
           node-version: 26
       - uses: actions/setup-java@v5
-        if: matrix.part != 'ci'
+        if: env.RELEASE_CHECK == 'true'
         with:
           distribution: temurin
           java-version: 25
       - name: Install Maven
-        if: matrix.part != 'ci'
+        if: env.RELEASE_CHECK == 'true'
         run: |
           curl -fsS https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/3.10.3/apache-maven-3.10.3-bin.tar.gz | tar -xz -C /opt
           echo /opt/apache-maven-3.10.3/bin >>"$GITHUB_PATH"
       - uses: dtolnay/rust-toolchain@stable
-        if: matrix.part != 'ci'
+        if: env.RELEASE_CHECK == 'true'
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
@@ -71,9 +74,15 @@ jobs:
           echo +memory >cgroup.subtree_control
           echo +memory >synod-tests/cgroup.subtree_control
           echo "SYNOD_TEST_CGROUP=$PWD/synod-tests" >>"$GITHUB_ENV"
-      - if: matrix.part == 'ci'
-        run: .ci/run
-      - if: matrix.part != 'ci'
-        env:
-          PART: ${{ matrix.part }}
+      - uses: actions/cache@v6
+        if: env.RELEASE_CHECK == 'false'
+        with:
+          path: |
+            ~/.cache/synod/objects
+            ~/.cache/synod/tidy
+          key: ${{ matrix.part }}-${{ github.sha }}
+          restore-keys: ${{ matrix.part }}-
+      - if: env.RELEASE_CHECK == 'false'
+        run: .ci/run "$PART"
+      - if: env.RELEASE_CHECK == 'true'
         run: make release-check PART="$PART"

@@ -121,4 +121,6 @@ def test_the_workflow_runs_ci_and_each_part_of_the_release() -> None:
     # check-worlds needs an idle machine, which CI does not have.
     assert "check-worlds" in parts
     assert json.loads(scheduled) == parts.replace("\\", "").replace("check-worlds", "").split()
-    assert "run: .ci/run\n" in workflow and 'run: make release-check PART="$PART"' in workflow
+    stages = re.findall(r"^stages=\((.*)\)", Path(ROOT, ".ci/run").read_text(), re.M)[0].split()
+    assert f"|| '{json.dumps(stages)}'" in workflow
+    assert 'run: .ci/run "$PART"\n' in workflow and 'run: make release-check PART="$PART"' in workflow

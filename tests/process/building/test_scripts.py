@@ -124,13 +124,13 @@ def test_the_playground_finds_its_target_and_sysroot(tmp_path):
 
 def test_make_test_installs_chart_js_and_a_later_build_picks_it_up(tmp_path):
     assert "Chart.js" in run("make", "-n", "test-deps").stdout
-    library, embedded = tmp_path / "chart.js", tmp_path / "gen/embed/chart_library.c"
+    library, embedded = tmp_path / "chart.js", tmp_path / "obj/gen/embed/chart_library.o"
     command = ["make", f"OUT={tmp_path}", f"CHART_JS={library}", embedded]
     run(*command).check_returncode()
-    library.write_text("A")
+    library.write_text("the new charts")
     os.utime(library, (1, 1))  # A package brings files with old dates.
     run(*command).check_returncode()
-    assert r'"\101"' in embedded.read_text()
+    assert b"the new charts\0" in embedded.read_bytes()
 
 
 @pytest.mark.parametrize(
@@ -156,3 +156,31 @@ def test_help_fits_one_screen_and_names_the_command_for_the_rest():
     short, full = (run("make", target).stdout for target in ("help", "help-all"))
     assert len(short.splitlines()) < 24 and max(map(len, short.splitlines())) <= 80, short
     assert "make help-all" in short and "make release-check" in full
+
+
+@pytest.mark.needs("micromamba")
+@pytest.mark.parametrize("changed", ["size.h", ".clang-tidy", "flags"])
+def test_lint_trusts_a_verdict_only_while_all_its_inputs_stay(tmp_path, changed):
+    files = {
+        "a.c": '#include "size.h"\n\nint f(int x) { return x == SIZE; }\n',
+        "size.h": "#ifndef SIZE\n#define SIZE 1\n#endif\n",
+        ".clang-tidy": "Checks: -*,misc-redundant-expression\nWarningsAsErrors: '*'\n",
+        "flags": "",
+    }
+    broken = {
+        "size.h": "#define SIZE missing\n",
+        ".clang-tidy": "Checks: -*,readability-identifier-length\nWarningsAsErrors: '*'\n",
+        "flags": "-DSIZE=missing",
+    }
+    commit = "git init -q && git -c user.name=a -c user.email=a@localhost commit -q --allow-empty -m start"
+    run("sh", "-c", commit, cwd=tmp_path).check_returncode()
+
+    def lint(files):
+        for name, text in files.items():
+            (tmp_path / name).write_text(text)
+        script = ["env", f"XDG_CACHE_HOME={tmp_path}/.git", "scripts/lint", f"--root={tmp_path}"]
+        script += ["--exempt-commit=HEAD", f"--cflags={files['flags']}"]
+        return subprocess.run(["scripts/with-tools", *script], cwd=ROOT, check=False).returncode
+
+    assert lint(files) == 0 and len(list(tmp_path.glob(".git/synod/tidy/*"))) == 2
+    assert [lint(files | {changed: broken[changed]}) for _ in range(2)] == [1, 1]
