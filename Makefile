@@ -67,7 +67,8 @@ BRIEF_SUBMAKE = +$(if $(VERBOSE),,scripts/brief) $(SUBMAKE:+%=%) -s
 # A file may use the variables of those before it.
 include $(patsubst %,mk/%.mk,flags product lab playground tests library install rules)
 
-all: $(PROGRAMS) $(LIBRARIES) $(SHIM) library
+# The first file needs Python, so an old Python is refused before the compiler starts.
+all: $(EMBED_play_rules) $(PROGRAMS) $(LIBRARIES) $(SHIM) library
 
 deps:
 	@scripts/install-deps

@@ -11,6 +11,19 @@ quoted = '$(subst ','\'',$1)'
 # which is a write error where SIGPIPE is ignored.
 write_if_changed = $1 2>/dev/null | cmp -s - $@ || $1 > $@
 
+# $(call check_needs,OPTIONS): fails with advice if something is missing or too old.
+check_needs = CC='$(CC)' CPPFLAGS=$(call quoted,$(CPPFLAGS)) CFLAGS=$(call quoted,$(CFLAGS)) \
+  PKG_CONFIG='$(PKG_CONFIG)' PROTOC_C='$(filter-out protoc,$(PROTOC_C))' sh scripts/install-deps $1 --check
+# sudo has another PATH, and so maybe another compiler. That one is checked only if it has something to compile.
+COMPILER_VERSION := $(shell $(CC) -dumpversion 2>/dev/null)
+check_packages = $(check_needs) && mkdir -p $(OUT) && echo '$(COMPILER_VERSION)' >$(OUT)/packages
+check_new_compiler = $(if $(filter-out $(COMPILER_VERSION),$(file <$(OUT)/packages)),$(check_packages))
+# $(call chosen,FLAGS): leaves out the flags that follow from the compiler, which are no reason to compile again.
+chosen = $(filter-out -fcf-protection -mbranch-protection=standard -D_FORTIFY_SOURCE=2 -Wno-enum-%,$1)
+
+# ccache needs -MD, because it knows only the headers that these flags list.
+DEPENDENCY_FLAGS ?= -MMD -MP
+
 # CFLAGS and LDFLAGS come later on the command line, so a packager's flags win over these.
 HARDENING ?= $(strip -fstack-protector-strong -fstack-clash-protection \
   $(if $(call defines,__x86_64__),-fcf-protection) \

@@ -13,6 +13,17 @@ DOC_EXTRAS = cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml clus
              cluster-configs/README.md scripts/README.md tests/README.md tests/defaults \
              $(shell grep -ohE '\]\([a-z0-9_./-]+/[a-z0-9_]+\.([ch]|proto|py|patch|yaml)\)' *.md docs/*/*.md | sed 's|^..[./]*||; s|.$$||')
 
+# A program from a conda environment loads its libraries from there, where other accounts and the unit cannot read them.
+# Under sudo, only the built program still tells that.
+CONDA_BUILD ?= $(wildcard $(addsuffix ../conda-meta,$(dir $(filter /%, \
+  $(shell command -v $(firstword $(CC)); ldd $(BIN)/synod 2>/dev/null)))))
+SYSTEM_WIDE = $(if $(wildcard $(PREFIX)/conda-meta),,$(filter // /usr/% /opt/%,$(abspath $(PREFIX)/)/))
+ifneq ($(and $(filter deb rpm $(if $(SYSTEM_WIDE),install),$(MAKECMDGOALS)),$(CONDA_BUILD)),)
+$(error a build in a conda environment runs only with that environment. For packages or a system-wide install, \
+  deactivate it, run make clean, and get the compiler with scripts/install-toolchain (see docs/guide/install.md). \
+  For your own account, use make install PREFIX="$$HOME/.local")
+endif
+
 # The playground comes along if it was built, and is brought up to date first.
 install: all install-library $(wildcard $(WASM)/modules.js)
 	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/bin' $(PROGRAMS) cluster-configs/synod-setup
@@ -51,7 +62,7 @@ install: all install-library $(wildcard $(WASM)/modules.js)
 uninstall:
 	$(if $(filter-out /%,$(firstword $(PREFIX)) $(firstword $(LIBDIR)) $(firstword $(INCLUDEDIR))),$(error uninstall needs an absolute PREFIX, LIBDIR and INCLUDEDIR))
 	@stage=$$(mktemp -d) && trap 'rm -rf "$$stage"' EXIT && \
-	$(MAKE) -s install DESTDIR="$$stage/" >/dev/null && \
+	$(MAKE) -s install CONDA_BUILD= DESTDIR="$$stage/" >/dev/null && \
 	(cd "$$stage" && find . -depth ! -type d -o -path '.$(PREFIX)/*/synod*') | while IFS= read -r name; do \
 	  path='$(DESTDIR)'$${name#.}; \
 	  if [ -d "$$path" ]; then rmdir --ignore-fail-on-non-empty "$$path"; else rm -fv "$$path"; fi || exit 1; \

@@ -30,6 +30,7 @@ $(BIN)/synod-sim: $(OBJ)/lab/main.o $(OWN_OBJ) $(LAB_LIBRARIES)
 
 $(SHIM): $(SHIM_SRC) $(OUT)/flags
 	@mkdir -p $(@D) $(OBJ)/$(dir $(SHIM_SRC))
+	@$(check_new_compiler)
 	@echo '  LINK  $@'
 	@$(CC) -std=c23 -D_GNU_SOURCE -I. -O2 -g -U_FORTIFY_SOURCE -fPIC -shared -pthread $(WARNINGS) \
 	  -MMD -MP -MF $(SHIM_SRC:%.c=$(OBJ)/%.d) -MT $@ -o $@ $<
@@ -50,7 +51,7 @@ PUBLISH_COMPARISON = $(if $(filter-out $(BIN)/compare,$(COMPARISON)), \
   trap 'for kind in json csv; do [ ! -e $(COMPARISON).$$kind ] || cp -p $(COMPARISON).$$kind $(BIN)/compare.$$kind; done' EXIT;)
 compare:
 	$(if $(STORE),$(if $(ON_PROCESSES),,$(error STORE needs real processes: add REAL=1)))
-	@scripts/install-deps $(if $(ON_PROCESSES),,--only Chart.js)
+	@scripts/install-deps $(if $(ON_PROCESSES),,--only python3$(COMMA)Chart.js)
 	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim $(if $(ON_PROCESSES),$(BIN)/synod $(SHIM))
 	@$(PUBLISH_COMPARISON) $(BIN)/synod-sim compare $(if $(filter-out 0,$(ALL)),--all,--situations) --trials $(TRIALS) \
 	  --output $(COMPARISON) $(if $(filter-out 0,$(call typed,CLASSIC)),--classic) \

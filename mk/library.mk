@@ -19,12 +19,13 @@ library: $(LIB)/$(LIB_NAME).so.$(VERSION) $(LIB)/$(LIB_NAME).a $(LIB_HEADERS)
 
 $(LIB)/flags: FORCE
 	@mkdir -p $(@D)
-	@$(call write_if_changed,echo $(call quoted,$(CC) $(LIB_FLAGS) $(LDFLAGS)))
+	@$(call write_if_changed,echo $(call quoted,$(CC) $(call chosen,$(LIB_FLAGS)) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS)))
 
 $(LIB)/obj/%.o: %.c $(LIB)/flags
 	@mkdir -p $(@D)
+	@$(check_new_compiler)
 	@echo '  PIC   $<'
-	@$(CC) $(LIB_FLAGS) -MMD -MP -c -o $@ $<
+	@$(CC) $(LIB_FLAGS) $(DEPENDENCY_FLAGS) -c -o $@ $<
 
 $(LIB)/include/synod/%.h: %.h scripts/public-header
 	@mkdir -p $(@D)

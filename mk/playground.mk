@@ -26,7 +26,7 @@ WASM_MUTANTS := $(sort $(LESSON_MUTANTS) raft_vote_before_write)
 
 # The engines in a page for the browser.
 playground:
-	@scripts/install-deps --only bash,patch $(WASM_PACKAGES)
+	@scripts/install-deps --only bash,patch,python3 $(WASM_PACKAGES)
 	@$(BRIEF_SUBMAKE) $(BIN)/synod-sim wasm
 	@$(BIN)/synod-sim play --modules $(WASM)/modules.js --output build/playground.html
 
@@ -38,11 +38,13 @@ mutants: test-deps
 
 $(GEN)/play/rules.json: scripts/check-rules lab/play/rules.txt $(wildcard consensus/*.c consensus/*/*.c)
 	@mkdir -p $(@D)
+	@$(call check_needs,--only python3)
 	@python3 $< --json > $@
 
 $(GEN)/play/lessons.json: scripts/lib/lessons.py docs/learn/from-paxos-to-raft.md $(wildcard docs/learn/primer-*.svg) \
                           docs/learn/lessons $(LESSONS)
 	@mkdir -p $(@D)
+	@$(call check_needs,--only python3)
 	@python3 $< > $@
 
 # Holds the first target and sysroot with which a program links. Versions of clang differ in the

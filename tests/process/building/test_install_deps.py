@@ -100,7 +100,7 @@ def refusal(result, conda="conda"):
 def test_each_manager_installs_its_own_name_of_a_missing_library(manager, tells):
     code, output = install_deps(manager, tells=tells)
     ran = [line.split() for line in output.splitlines() if line.startswith("ran ")]
-    assert code == 0 and [(words[1], words[-1]) for words in ran] == [(manager, INSTALL[manager][1])], output
+    assert code == 0 and [(words[1], INSTALL[manager][1] in words) for words in ran] == [(manager, True)], output
 
 
 @pytest.mark.parametrize("manager", INSTALL)
@@ -140,6 +140,63 @@ def test_an_old_toolchain_is_refused_before_anything_is_installed(program, old, 
     script = f'case "$*" in *version*) echo {old} ;; *) {rest} ;; esac'
     output = refusal(install_deps("apt-get", programs={program: script}))
     assert f"{program} is {old}, and Synod needs {needed} or later" in output and not programs_run(output), output
+
+
+def test_only_what_runs_python_asks_for_it():
+    system = {"present": "1.51.0", "programs": {"python3": "echo 3.11"}}
+    for target, refused in ("cluster", False), ("compare", True), ("playground", True), ("test-deps", True):
+        plan = make_plan(target, "BRIEF_SUBMAKE=true")
+        code, output = install_deps("apt-get", *plan.splitlines()[0].split()[1:3], **system)
+        assert (code != 0, "python3 is 3.11" in output) == (refused, refused), (target, output)
+    assert install_deps("apt-get", "--check", **system)[0] == 0
+    assert "python3 is 3.11" in refusal(install_deps("apt-get", "--only", "python3", "--check", **system))
+
+
+def test_optional_packages_come_with_the_others_and_cannot_keep_them_out(tmp_path):
+    code, output = install_deps("apt-get", "--only", "jq,tmux")
+    assert (code, programs_run(output)) == (0, ["apt-get"]) and "libuv1-dev jq tmux\nran" in output, output
+    programs = {
+        "apk": f'case "$*" in *jq*) exit 1 ;; add*) echo "$*" >>{tmp_path}/installed ;; esac',
+        "pkg-config": f'[ -e {tmp_path}/installed -o "$2" != libuv ] && echo 99',
+    }
+    code, output = install_deps("apk", "--only", "jq,tmux", programs=programs)
+    assert code == 0 and "continuing without jq" in output, output
+    assert [line.split()[-1] for line in (tmp_path / "installed").read_text().splitlines()] == ["libuv-dev", "tmux"]
+
+
+def make_with(folder, *words):
+    """Runs make with the build in this folder, and with its programs first in PATH."""
+    command = ["make", "-C", ROOT, "CC=cc", *(f"{name}={folder}/{name}" for name in ("OUT", "BIN", "LIB")), *words]
+    env = {"PATH": f"{folder}/bin:{os.environ['PATH']}"}
+    return subprocess.run(command, env=env, capture_output=True, text=True, check=False)
+
+
+def add_program(path, script):
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{script}\n")
+    path.chmod(0o755)
+
+
+@pytest.mark.parametrize("folder", ["OUT", "LIB"])
+@pytest.mark.parametrize(("compiler", "cause"), [("echo 13", "cc is 13, and Synod needs"), ("exit 127", "missing: cc")])
+def test_the_compiler_under_sudo_compiles_nothing_again_and_is_refused_for_the_rest(tmp_path, folder, compiler, cause):
+    built = [f"{tmp_path}/OUT/flags", f"{tmp_path}/{folder}/obj/base/err.o"]
+    make_with(tmp_path, *built).check_returncode()
+    add_program(tmp_path / "bin/cc", compiler)
+    done = make_with(tmp_path, *built)
+    assert done.returncode == 0 and "err.c" not in done.stdout, done
+    done = make_with(tmp_path, f"{tmp_path}/{folder}/obj/base/buf.o", "SUDO_USER=ann")
+    assert done.returncode != 0 and cause in done.stderr and "run make without sudo first" in done.stderr, done
+
+
+@pytest.mark.parametrize("program", ["cc", "ldd"], ids=["in the environment", "under sudo"])
+def test_a_conda_build_is_refused_at_once_for_all_but_its_user(tmp_path, program):
+    (tmp_path / "conda-meta").mkdir()
+    add_program(tmp_path / "bin" / program, f"echo 'libuv.so.1 => {tmp_path}/bin/libuv.so.1'")
+    allowed = [f"install PREFIX={tmp_path}/home", "install-library", "uninstall"]
+    for words in "deb", "rpm", "install", "install PREFIX=/usr", "install PREFIX=/opt/synod", *allowed:
+        done = make_with(tmp_path, "--question", "MAKE=false", *words.split())
+        assert ("scripts/install-toolchain (see" in done.stderr) == (words not in allowed), (words, done)
 
 
 def test_clang_has_a_minimum_of_its_own():
