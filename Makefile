@@ -67,8 +67,13 @@ BRIEF_SUBMAKE = +$(if $(VERBOSE),,scripts/brief) $(SUBMAKE:+%=%) -s
 # A file may use the variables of those before it.
 include $(patsubst %,mk/%.mk,flags product lab playground tests library install rules)
 
-# The first file needs Python, so an old Python is refused before the compiler starts.
-all: $(EMBED_play_rules) $(PROGRAMS) $(LIBRARIES) $(SHIM) library
+all: $(PROGRAMS) $(LIBRARIES) $(SHIM) library
+
+# A full build is refused before it writes anything. Otherwise sudo would leave folders in which the user cannot build.
+UNBUILT := $(foreach file,$(PROGRAMS) $(LIB)/$(LIB_NAME).a,$(if $(wildcard $(file)),,$(file)))
+ifneq ($(and $(filter all install,$(or $(MAKECMDGOALS),all)),$(strip $(UNBUILT))),)
+$(if $(shell $(call check_needs,--only python3) || echo failed),$(error cannot build Synod))
+endif
 
 deps:
 	@scripts/install-deps

@@ -189,6 +189,13 @@ def test_the_compiler_under_sudo_compiles_nothing_again_and_is_refused_for_the_r
     assert done.returncode != 0 and cause in done.stderr and "run make without sudo first" in done.stderr, done
 
 
+@pytest.mark.parametrize("goal", ["all", "install"])
+def test_a_full_build_is_refused_before_it_writes_anything(tmp_path, goal):
+    add_program(tmp_path / "bin/python3", "echo 3.11")
+    done = make_with(tmp_path, "-j4", goal, f"PREFIX={tmp_path}/home")
+    assert done.returncode != 0 and "python3 is 3.11" in done.stderr and os.listdir(tmp_path) == ["bin"], done
+
+
 @pytest.mark.parametrize("program", ["cc", "ldd"], ids=["in the environment", "under sudo"])
 def test_a_conda_build_is_refused_at_once_for_all_but_its_user(tmp_path, program):
     (tmp_path / "conda-meta").mkdir()
