@@ -70,7 +70,8 @@ static const struct {
       "synod: the state of this node differs from that of another, and no majority has decided yet "
       "which of the two is right"}},
     {ERR_DISK_HANGS,
-     {GRPC_UNAVAILABLE, "synod: the disk of this node hangs; nothing was done; try another node"}},
+     {GRPC_UNAVAILABLE,
+      "synod: the disk of this node hangs, so it has refused this request; try another node"}},
     {ERR_UNREADABLE, {GRPC_UNAVAILABLE, "synod: this node cannot read its data; try another node"}},
     {ERR_DISK_FULL,
      {GRPC_RESOURCE_EXHAUSTED,

@@ -19,7 +19,7 @@
 #include "proto/rpc.pb-c.h"
 
 #define SEE_STATUS "see 'synod status'"
-#define SEE_ALARMS "; nothing was done; 'synod alarm list' says why, and what to do"
+#define SEE_ALARMS "'synod alarm list' says why, and what to do"
 
 static void note_unusable_tls(struct bytes reason)
 {
@@ -111,13 +111,14 @@ static const char *denied_advice(struct cli *cli)
     const char *name = cli->login.user[0] == '\0' ? "NAME" : cli->login.user;
     return cli_format(
         cli,
-        "; the user %s%.200s may not do this; 'synod user get %.200s --detail' shows what it may "
+        "the user %s%.200s may not do this; 'synod user get %.200s --detail' shows what it may "
         "do, and root can grant more (see 'synod help role grant-permission'); users, members and "
         "maintenance need the role root",
         certified ? "of " : "", certified ? cli->tls.cert : name, shell_word(name).text);
 }
 
-const char *cli_advice(struct cli *cli, const char *text)
+/* Returns what to do about a server's error text, or NULL. */
+static const char *advice_for(struct cli *cli, const char *text)
 {
     static const struct {
         int cause;
@@ -126,31 +127,31 @@ const char *cli_advice(struct cli *cli, const char *text)
         {ERR_NO_SPACE_QUOTA, SEE_ALARMS},
         {ERR_ALARM_CORRUPT, SEE_ALARMS},
         {ERR_TOO_LARGE,
-         "; split the request, or raise limits.request_bytes_max and limits.receive_bytes_max"},
-        {ERR_TOO_MANY_OPS, "; split the transaction, or raise limits.txn_ops_max (128 by default)"},
-        {ERR_FUTURE_REVISION, "; 'synod status' shows the newest one"},
-        {ERR_COMPACTED, "; compaction has removed that history"},
+         "split the request, or raise limits.request_bytes_max and limits.receive_bytes_max"},
+        {ERR_TOO_MANY_OPS, "split the transaction, or raise limits.txn_ops_max (128 by default)"},
+        {ERR_FUTURE_REVISION, "'synod status' shows the newest one"},
+        {ERR_COMPACTED, "compaction has removed that history"},
         {ERR_LEASE_NOT_FOUND,
-         "; it has expired, was revoked or never existed; 'synod lease list' shows the leases"},
-        {ERR_AUTH_FAILED, "; check --user and the password; root sets a new one with "
+         "it has expired, was revoked or never existed; 'synod lease list' shows the leases"},
+        {ERR_AUTH_FAILED, "check --user and the password; root sets a new one with "
                           "'synod user passwd NAME --user root'"},
-        {ERR_ROOT_USER, "; create it with 'synod user add root'"},
-        {ERR_USER_EXISTS, "; 'synod user passwd NAME' changes its password"},
-        {ERR_USER_UNKNOWN, "; 'synod user list' shows the users"},
-        {ERR_ROLE_EXISTS, "; 'synod role get ROLE' shows it"},
-        {ERR_ROLE_UNKNOWN, "; create it with 'synod role add ROLE', or see 'synod role list'"},
-        {ERR_ROLE_NOT_GRANTED, "; 'synod user get NAME' shows the user's roles"},
-        {ERR_PERMISSION_NOT_GRANTED, "; name the range as 'synod role get ROLE' shows it"},
+        {ERR_ROOT_USER, "create it with 'synod user add root'"},
+        {ERR_USER_EXISTS, "'synod user passwd NAME' changes its password"},
+        {ERR_USER_UNKNOWN, "'synod user list' shows the users"},
+        {ERR_ROLE_EXISTS, "'synod role get ROLE' shows it"},
+        {ERR_ROLE_UNKNOWN, "create it with 'synod role add ROLE', or see 'synod role list'"},
+        {ERR_ROLE_NOT_GRANTED, "'synod user get NAME' shows the user's roles"},
+        {ERR_PERMISSION_NOT_GRANTED, "name the range as 'synod role get ROLE' shows it"},
         {ERR_AUTH_MANAGEMENT,
-         "; a range must not be empty, and the user root and its role root cannot be removed "
+         "a range must not be empty, and the user root and its role root cannot be removed "
          "before 'synod auth disable'"},
     };
     const int cause = client_cause_of(text);
     if (cli->login.user[0] == '\0' && client_wants_login(text)) {
-        return "; the cluster requires a login: give --user NAME, or set SYNOD_USER";
+        return "the cluster requires a login: give --user NAME, or set SYNOD_USER";
     }
     if (cli->guests != 0 && client_wants_login(text)) {
-        return "; without TLS, the password is sent only to --endpoints and to members that they "
+        return "without TLS, the password is sent only to --endpoints and to members that they "
                "are connected to; add this address to --endpoints if it is one of your nodes";
     }
     if (cause == ERR_PERMISSION) {
@@ -161,7 +162,13 @@ const char *cli_advice(struct cli *cli, const char *text)
             return advice[i].text;
         }
     }
-    return "";
+    return NULL;
+}
+
+const char *cli_advice(struct cli *cli, const char *text)
+{
+    const char *advice = advice_for(cli, text);
+    return advice == NULL ? "" : cli_format(cli, "; %s", advice);
 }
 
 /* Returns what separates the cause, the outcome and the next step of a failure. */
@@ -193,6 +200,37 @@ static const char *add_cause(struct cli *cli, const struct client_result *result
     return cause.leaderless && no_leader ? "no quorum" : result->text;
 }
 
+/* Whether to assure the user that the whole command has changed nothing. */
+static bool did_nothing(const struct cli *cli, const struct client_result *result,
+                        const struct cli_question *question)
+{
+    if (result->unknown || cli->written.keys > 0) {
+        return false;
+    }
+    switch (result->outcome) {
+    case CLIENT_UNREACHABLE:
+        return true;
+    case CLIENT_TIMED_OUT:
+        return changes(question) && question->if_timed_out == NULL;
+    default:
+        return result->cause == ERR_NO_SPACE_QUOTA || result->cause == ERR_ALARM_CORRUPT;
+    }
+}
+
+/* Returns what the user can do after a call whose outcome is known, or NULL. */
+static const char *next_step(struct cli *cli, const struct client_result *result,
+                             const struct cli_question *question)
+{
+    if (result->outcome == CLIENT_TIMED_OUT) {
+        return question->if_timed_out != NULL ? question->if_timed_out : SEE_STATUS;
+    }
+    if (result->status == GRPC_UNIMPLEMENTED) {
+        return "this server does not support this call; specify the nodes of a Synod cluster with "
+               "--endpoints";
+    }
+    return result->outcome == CLIENT_REFUSED ? advice_for(cli, result->text) : NULL;
+}
+
 /* What to say about a result that is not OK. */
 static void describe(struct cli *cli, const struct client_result *result,
                      const struct cli_question *question, struct buf *ret_text)
@@ -212,17 +250,6 @@ static void describe(struct cli *cli, const struct client_result *result,
             text_add(ret_text, "no endpoint can be reached: %s (%s)%s", text, where(cli, result),
                      result->others);
         }
-        if (!result->unknown) {
-            text_add(ret_text, "%snothing was done", next);
-        }
-        /* Whoever named a cluster must not be led to an empty one in its place. A disagreement
-         * about TLS shows that a server is already running. */
-        if (!cli->endpoints_given && result->failure != CLIENT_FAILURE_TLS) {
-            text_add(ret_text,
-                     "%sif other nodes are running, list them in --endpoints or $SYNOD_ENDPOINTS; "
-                     "otherwise start a cluster with 'synod cluster up'",
-                     next);
-        }
         break;
     case CLIENT_TIMED_OUT:
         ERR_IGNORE(buf_printf(ret_text, "timed out after %g s: %s (%s)%s",
@@ -237,30 +264,30 @@ static void describe(struct cli *cli, const struct client_result *result,
     if (strstr(result->text, REFUSAL_APPLIED) != NULL) {
         return;
     }
+    if (did_nothing(cli, result, question)) {
+        text_add(ret_text, "%snothing was done", next);
+    }
+    /* Whoever named a cluster must not be led to an empty one in its place. A disagreement about
+     * TLS shows that a server is already running. */
+    if (result->outcome == CLIENT_UNREACHABLE && !cli->endpoints_given &&
+        result->failure != CLIENT_FAILURE_TLS) {
+        text_add(ret_text,
+                 "%sif other nodes are running, list them in --endpoints or $SYNOD_ENDPOINTS; "
+                 "otherwise start a cluster with 'synod cluster up'",
+                 next);
+    }
     if (result->unknown) {
-        /* The text may say that nothing was done, which is true of the last try alone. */
+        /* The server's text is true of the last attempt alone. */
         const char *why = result->attempts > 1 ? "an earlier attempt may have succeeded, so " : "";
         text_add(ret_text, "%s%sthe outcome is unknown: %s", next, why, question->if_unknown);
         if (result->outcome == CLIENT_TIMED_OUT) {
             text_add(ret_text, "%s" SEE_STATUS, next);
         }
-    } else if (result->outcome == CLIENT_TIMED_OUT && question->if_timed_out != NULL) {
-        text_add(ret_text, "%s%s", next, question->if_timed_out);
-    } else if (result->outcome == CLIENT_TIMED_OUT) {
-        if (changes(question)) {
-            text_add(ret_text, "%snothing was done", next);
-        }
-        text_add(ret_text, "%s" SEE_STATUS, next);
-    } else if (result->status == GRPC_UNIMPLEMENTED) {
-        text_add(ret_text,
-                 "%sthis server does not support this call; specify the nodes of a Synod cluster "
-                 "with --endpoints",
-                 next);
-    } else if (result->outcome == CLIENT_REFUSED) {
-        const char *advice = cli_advice(cli, result->text);
-        if (advice[0] != '\0') {
-            text_add(ret_text, "%s%s", next, advice + strlen("; "));
-        }
+        return;
+    }
+    const char *step = next_step(cli, result, question);
+    if (step != NULL) {
+        text_add(ret_text, "%s%s", next, step);
     }
 }
 

@@ -70,18 +70,6 @@ bool cli_fails_at_terminal(const struct cli *cli)
            (cli->command->client || strncmp(cli->command->name, "cluster ", 8) == 0);
 }
 
-/* The client and the server say this of one request, and a user would take it for the command. */
-static void remove_denial(char *text)
-{
-    static const char *const denials[] = {"; nothing was done", "\nnothing was done"};
-    for (size_t i = 0; i < ARRAY_SIZE(denials); i++) {
-        const size_t size = strlen(denials[i]);
-        for (char *at; (at = strstr(text, denials[i])) != NULL;) {
-            memmove(at, at + size, strlen(at + size) + 1);
-        }
-    }
-}
-
 int cli_fail(struct cli *cli, int code, const char *format, ...)
 {
     char text[ERROR_MAX];
@@ -92,9 +80,8 @@ int cli_fail(struct cli *cli, int code, const char *format, ...)
     va_start(args, format);
     (void) vsnprintf(cause, sizeof text - strlen(text), format, args); /* a longer line is cut */
     va_end(args);
-    if (cli->written.keys > 0) {
-        remove_denial(cause);
-        code = code == CLI_UNREACHABLE ? CLI_TIMED_OUT : code;
+    if (cli->written.keys > 0 && code == CLI_UNREACHABLE) {
+        code = CLI_TIMED_OUT;
     }
     escape_message(text);
     if (cli_fails_at_terminal(cli)) {
@@ -274,12 +261,30 @@ static bool is_users_text(const struct cli *cli, const char *quoted)
     return false;
 }
 
+/* Returns the flags of cli->aim that `line` lacks, each after a space and quoted for a shell. */
+static const char *aim_flags_beyond(struct cli *cli, const char *line)
+{
+    const char *flags = "";
+    for (uint32_t i = 0; i < COMMON_COUNT; i++) {
+        const char *flag = cli_format(cli, " --%s ", cli_common_flags[i].name);
+        const char *value = cli->aim[i];
+        if (value != NULL && strstr(line, flag) == NULL) {
+            flags = cli_format(cli, "%s%s%s", flags, flag, shell_word(value).text);
+        }
+    }
+    return flags;
+}
+
+const char *cli_aim_flags(struct cli *cli)
+{
+    return aim_flags_beyond(cli, "");
+}
+
 /* Returns the flags that a printed command lacks to reach this cluster, quoted for a shell. */
 static const char *missing_flags(struct cli *cli, const char *line)
 {
     char first[32] = "";
     char second[32] = "";
-    const char *flags = "";
     (void) sscanf(line, "'synod %31s %31s", first, second); /* what is missing stays empty */
     const bool has_target = strstr(line, " --dir ") != NULL || strstr(line, " --data-dir ") != NULL;
     if (cli->command == NULL || has_target || is_users_text(cli, line)) {
@@ -291,14 +296,10 @@ static const char *missing_flags(struct cli *cli, const char *line)
         dir = dir ? dir : local_nodes_owner(&cli->arena, cli->endpoints, cli->endpoints_count);
         return cli_format(cli, " --dir %s", shell_word(dir != NULL ? dir : "ITS_DIRECTORY").text);
     }
-    for (uint32_t i = 0; command != NULL && command->client && i < COMMON_COUNT; i++) {
-        const char *flag = cli_format(cli, " --%s ", cli_common_flags[i].name);
-        const char *value = cli->aim[i];
-        if (value != NULL && strstr(line, flag) == NULL && strstr(line, " --help") == NULL) {
-            flags = cli_format(cli, "%s%s%s", flags, flag, shell_word(value).text);
-        }
+    if (command == NULL || !command->client || strstr(line, " --help") != NULL) {
+        return "";
     }
-    return flags;
+    return aim_flags_beyond(cli, line);
 }
 
 const char *cli_aimed(struct cli *cli, const char *text)

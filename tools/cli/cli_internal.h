@@ -111,6 +111,9 @@ struct cli {
 
 uint64_t cli_now_ms(void); /* monotonic */
 
+/* Returns the flags that lead a pasted command to this cluster, each after a space. */
+const char *cli_aim_flags(struct cli *cli);
+
 /* The text, with cli->aim added to each 'synod COMMAND' in it that needs a cluster. So a pasted
  * command reaches this cluster and no other. It lives as long as the command. */
 const char *cli_aimed(struct cli *cli, const char *text);

@@ -14,7 +14,7 @@
 #include "base/libc.h"
 #include "base/text/unicode.h"
 
-#define SAVE_AS_UTF8 "save it as UTF-8 without a BOM; nothing was done"
+#define SAVE_AS_UTF8 "save it as UTF-8 without a BOM"
 
 static int fail(struct buf *error, const char *text)
 {
@@ -127,7 +127,7 @@ int cli_login_new_password(const char *user, char ret_password[CLI_LOGIN_SIZE], 
         err = ask("Repeat the new password", user, again, error);
     }
     if (err == OK && strcmp(ret_password, again) != 0) {
-        return fail(error, "the two passwords differ; nothing was done");
+        return fail(error, "the two passwords differ; try again");
     }
     return err;
 }

@@ -12,8 +12,10 @@ import threading
 import pytest
 
 from commands import curl, intercept, relay, wait_refusal
-from lying_proxy import PERMISSION_DENIED, UNAVAILABLE, Proxy, RefusalError, changed, encode, get
+from lying_proxy import UNAVAILABLE, Proxy, RefusalError, changed, encode, get
 from synod_cluster import NOT_MET, OK, PATIENCE, REFUSED, SYNOD, TIMED_OUT, USAGE, Cluster, LocalCluster, synod
+
+DATA_LOSS = 15
 
 
 @pytest.fixture
@@ -115,25 +117,28 @@ def test_a_large_undo_that_is_interrupted_ends_with_a_second_run(c):
     assert state(c)[1] == old
 
 
+@pytest.mark.parametrize("halfway", [False, True])
 @pytest.mark.parametrize(
     "command", ["undo 5 --yes", "revert k --prefix --revision 4 --yes", "del k --prefix --in-parts"]
 )
-def test_a_command_that_is_refused_halfway_admits_its_writes(c, command):
+def test_a_refused_command_says_that_nothing_was_done_only_before_its_first_write(c, command, halfway):
     for part in range(3):
         write(c, *(f"put k{part}{n:02} old" for n in range(100)))
     write(c, *(f"put k{n:03} wrong" for n in range(0, 256, 2)))
 
     class Refusing(Proxy):
         def call(self, method, request):
-            if self.forward("KV/Range", {1: [b"k"]})[1] != header:  # The first write has been answered.
-                raise RefusalError(PERMISSION_DENIED, b"synod: no; nothing was done; try another node")
+            has_written = self.forward("KV/Range", {1: [b"k"]})[1] != header
+            if has_written or (not halfway and method in ("KV/Txn", "KV/DeleteRange")):
+                raise RefusalError(DATA_LOSS, b"etcdserver: corrupt cluster")
             return super().call(method, request)
 
     with contextlib.closing(Refusing(c[1].client_port)) as proxy:
         header = proxy.forward("KV/Range", {1: [b"k"]})[1]
         done = synod(*command.split(), "--endpoints", proxy.endpoint)
-    assert re.search(rb"stopped after (100|16) keys; run it again", done.stderr), done
-    assert done.returncode != OK and b"nothing was done" not in done.stderr, done
+    assert done.returncode == REFUSED and b"; 'synod alarm list --endpoints " in done.stderr, done
+    assert bool(re.search(rb"stopped after (100|16) keys; run it again", done.stderr)) == halfway, done
+    assert (b"; nothing was done; " in done.stderr) != halfway, done
 
 
 @pytest.mark.long

@@ -272,7 +272,7 @@ static void suggest_revert(const struct event_reader *r)
     const struct revert_advice *a = &r->advice;
     const char *flags =
         cli_format(r->cli, "%s --revision %" PRId64 "%s", a->key.size == 0 ? " --all" : "",
-                   a->revision != 0 ? a->revision : r->oversized - 1, excerpt_aim(r->cli));
+                   a->revision != 0 ? a->revision : r->oversized - 1, cli_aim_flags(r->cli));
     struct buf command;
     buf_init(&command, SIZE_MAX); /* It holds one short key. */
     excerpt_command(&command, a->prefix ? "revert --prefix" : "revert", a->key, flags);

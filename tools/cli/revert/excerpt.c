@@ -4,13 +4,12 @@
 #include "tools/cli/revert/excerpt.h"
 
 #include <ctype.h>
-#include <string.h>
+#include <stdio.h>
 
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "base/text/shell.h"
 #include "base/text/text.h"
-#include "tools/cli/cli_internal.h"
 
 enum { SHOWN_MAX = 40, CONTEXT = 12 }; /* bytes of a value, and those before a difference */
 
@@ -58,13 +57,6 @@ void excerpt_change(struct buf *out, struct bytes from, struct bytes to)
     quote_from(out, from, offset);
     text_add(out, " -> ");
     quote_from(out, to, offset);
-}
-
-const char *excerpt_aim(struct cli *cli)
-{
-    static const char bare[] = "'synod undo'";
-    const char *flags = cli_aimed(cli, bare) + strlen(bare) - 1;
-    return cli_format(cli, "%.*s", (int) strlen(flags) - 1, flags);
 }
 
 void excerpt_command(struct buf *out, const char *head, struct bytes key, const char *flags)

@@ -6,8 +6,6 @@
 
 #include "base/buf.h"
 
-struct cli;
-
 /* Appends the whole key. */
 void excerpt_key(struct buf *out, struct bytes key);
 
@@ -16,9 +14,6 @@ void excerpt_value(struct buf *out, struct bytes value);
 
 /* Appends "A" -> "B". Long values are shown from just before their first difference. */
 void excerpt_change(struct buf *out, struct bytes from, struct bytes to);
-
-/* Returns the flags that lead a pasted command to this cluster, each after a space. */
-const char *excerpt_aim(struct cli *cli);
 
 /* Appends 'synod HEAD KEY FLAGS' for the user to paste. A key that nobody can type becomes the word
  * KEY. The text must not pass through cli_aimed, which would mistake a quote in the key. */
