@@ -51,7 +51,7 @@ struct peer_claim {
 enum claim_verdict {
     CLAIM_PENDING = 0,
     CLAIM_WELCOME = 1, /* the chain is one stop-sign, whose configuration has the new key */
-    CLAIM_UNKNOWN = 2,
+    CLAIM_UNKNOWN = 2, /* the chain is the newest stop-sign, or empty */
     CLAIM_IN_USE = 3,
 };
 

@@ -89,6 +89,17 @@ bool join_secure(uint8_t joiner, uint8_t member)
     return joiner == CLIENT_SECURITY_UNKNOWN || joiner >= member;
 }
 
+uint32_t join_invited_at(const struct configuration *c, const char *peer)
+{
+    for (uint32_t i = 0; i < c->members.count; i++) {
+        const struct member_attributes *a = &c->attributes[i];
+        if (a->invited && node_key_none(&c->keys[i]) && strcmp(a->peer, peer) == 0) {
+            return c->members.ids[i];
+        }
+    }
+    return 0;
+}
+
 bool join_proven(const struct peer_claim *claim, const struct node_key *key,
                  const struct signer *signer)
 {

@@ -42,6 +42,9 @@ MUST_USE int join_hear(const struct applicant *a, const struct peer_hello *answe
  * are an enum client_security. The answer is yes for a node that heals. */
 bool join_secure(uint8_t joiner, uint8_t member);
 
+/* Returns the member whose invitation needs no token and has exactly this peer address, or 0. */
+uint32_t join_invited_at(const struct configuration *c, const char *peer);
+
 /* For members: whether the claim's proof has signed this key. */
 bool join_proven(const struct peer_claim *claim, const struct node_key *key,
                  const struct signer *signer);

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "kv/membership/join.h"
+#include "kv/server/access/invitation_finder.h"
 #include "kv/server/server_internal.h"
 
 enum {
@@ -20,6 +21,7 @@ enum {
     TELL_MS = 2000,        /* the log says what the node waits for, first after this */
     REPEAT_MS = 60 * 1000, /* and then after this */
     LAG_MS = 2000,         /* a member learns of an invitation within this */
+    NAMES_MS = 30 * 1000,  /* the name of a new machine gets this long to resolve, as in etcd */
     ALIVE_ELECTIONS = 20,  /* a member that is heard for so long is not this node's last life */
     ARENA_CHUNK = 16 * 1024,
     ARENA_MAX = 1024 * 1024,
@@ -29,6 +31,7 @@ struct contact {
     const char *address;
     char reason[256]; /* why its last answer was no welcome */
     bool foreign;
+    bool inquires;      /* The next hello to this contact claims no address: see make_hello. */
     uint64_t in_use_ms; /* since when it says so; 0: it does not */
 };
 
@@ -36,6 +39,8 @@ struct claim {
     struct server *server;
     const struct ticket *ticket; /* NULL: the old key is the proof */
     struct applicant applicant;
+    struct invitation_finder *finder; /* NULL unless the node joins without a token */
+    struct address_text invited;      /* the node's peer address, as the cluster spells it */
     struct tls_identity *key;
     struct node_path dir; /* joining/ */
     struct contact contacts[NODES_MAX];
@@ -61,7 +66,7 @@ static void add_contact(struct claim *c, const char *address)
         }
     }
     if (c->contacts_count < NODES_MAX) {
-        c->contacts[c->contacts_count++] = (struct contact) {address, "no response yet", false, 0};
+        c->contacts[c->contacts_count++] = (struct contact) {address, .reason = "no response yet"};
     }
 }
 
@@ -98,7 +103,53 @@ static int hear_foreign(const struct claim *c, struct buf *why)
     return all ? ERR_MISMATCH : ERR_AGAIN;
 }
 
-static int hear_unknown(const struct claim *c, uint64_t waited_ms, struct buf *why)
+/* Looks for this node's invitation in the answer, and claims it from now on. It returns like
+ * invitation_finder_ask. */
+static int find_invitation(struct claim *c, struct buf *expected)
+{
+    struct stop_sign sign;
+    struct configuration members;
+    struct address_text found;
+    uint32_t cursor = 0;
+    if (!wire_chain_next(&c->answer, &cursor, &sign)) {
+        return ERR_NOT_FOUND;
+    }
+    stop_sign_configuration(&sign, &members);
+    const int err = invitation_finder_ask(c->finder, &members, expected, &found);
+    value_unref(sign.value);
+    if (err == OK && strcmp(found.text, c->applicant.attributes.peer) != 0) {
+        DIAG_INFO("the cluster expects this node as %s", found.text);
+        c->invited = found;
+        c->applicant.attributes.peer = c->invited.text;
+    }
+    return err;
+}
+
+static int hear_uninvited(struct claim *c, uint64_t waited_ms, struct buf *why)
+{
+    struct buf expected;
+    buf_init(&expected, DIAG_TEXT_MAX / 8);
+    const int err = find_invitation(c, &expected);
+    if (err == OK) {
+        text_add(why, "it has not accepted this node as %s yet", c->applicant.attributes.peer);
+    } else if (expected.size > 0) {
+        text_add(why,
+                 "cluster '%s' expects no new member at %s, but at %.*s; correct this node's peer "
+                 "address, or that in the cluster",
+                 c->answer.name, c->applicant.attributes.peer, (int) expected.size,
+                 (const char *) expected.data);
+    } else {
+        text_add(why,
+                 "cluster '%s' expects no new member at %s without a join token; run 'etcdctl "
+                 "member add' with this peer address, or 'synod member add'",
+                 c->answer.name, c->applicant.attributes.peer);
+    }
+    buf_release(&expected);
+    const bool may_change = c->pending || waited_ms < (err == ERR_AGAIN ? NAMES_MS : LAG_MS);
+    return err == OK || may_change ? ERR_AGAIN : ERR_MEMBER_UNKNOWN;
+}
+
+static int hear_unknown(struct claim *c, uint64_t waited_ms, struct buf *why)
 {
     const struct member_attributes *self = &c->applicant.attributes;
     if (c->ticket == NULL) {
@@ -110,11 +161,7 @@ static int hear_unknown(const struct claim *c, uint64_t waited_ms, struct buf *w
                  "'synod member add' prints a new command",
                  self->name[0] != '\0' ? self->name : "NAME");
     } else {
-        text_add(why,
-                 "cluster '%s' expects no new member at %s without a join token; run 'etcdctl "
-                 "member add' with this peer address, or 'synod member add'",
-                 c->answer.name, self->peer);
-        return waited_ms < LAG_MS || c->pending ? ERR_AGAIN : ERR_MEMBER_UNKNOWN;
+        return hear_uninvited(c, waited_ms, why);
     }
     return ERR_MEMBER_UNKNOWN;
 }
@@ -212,12 +259,17 @@ static int hear_search(struct claim *c, const struct contact *contact)
 
 /* ---- The transport's callbacks. Every connection ends after the hellos. */
 
+/* A member tells nothing to a node whose certificate lacks the host that it claims. That host may
+ * only be another spelling, so every other hello after such a refusal asks without an address. */
 static int make_hello(void *ctx, uint32_t to, struct buf *out)
 {
     const struct claim *c = ctx;
     struct peer_hello hello;
-    (void) to;
-    join_hello(&c->applicant, &hello);
+    struct applicant applicant = c->applicant;
+    if (c->contacts[to - 1].inquires) {
+        applicant.attributes = (struct member_attributes) {0};
+    }
+    join_hello(&applicant, &hello);
     peer_trust_prove(&c->server->context, tls_identity_key(c->key), true, &hello);
     return wire_hello_encode(&hello, out);
 }
@@ -232,7 +284,9 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     (void) ret_peer;
     arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
     int err = c->result == ERR_AGAIN ? wire_hello_decode(g->body, &arena, &c->answer) : ERR_CLOSED;
+    const bool inquired = contact->inquires;
     if (err == OK) {
+        contact->inquires = c->finder != NULL && c->answer.certificate_refused && !inquired;
         err = wire_hello_check_release(&c->answer, why);
     }
     if (err == OK) {
@@ -248,6 +302,9 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     c->found = c->found || (!contact->foreign && c->answer.configuration.begun);
     if (c->sought != 0) {
         c->result = hear_search(c, contact);
+    } else if (inquired) {
+        ERR_IGNORE(find_invitation(c, NULL)); /* The next hello shows whether that has helped. */
+        text_add(why, "it refuses this node's certificate; its log says why");
     } else {
         c->result = contact->foreign ? hear_foreign(c, why) : hear(c, contact, why);
     }
@@ -456,7 +513,11 @@ int server_claim(struct server *s, const struct ticket *ticket, struct tls_ident
     err = err != OK ? err : datadir_lock(&s->dir, &s->process->lock_fd, error);
     err = err != OK ? err : open_new_key(&c);
     err = err != OK ? err : node_dir_sync(s->dir.path, error);
+    if (ticket != NULL && ticket->pins_count == 0) {
+        c.finder = invitation_finder_new(s->loop, self->peer);
+    }
     err = err != OK ? err : ask(&c, TELL_MS);
+    invitation_finder_free(c.finder);
     if (err == OK) {
         err = fill(&c);
         value_unref(c.welcome.sign.value);

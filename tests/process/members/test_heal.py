@@ -10,7 +10,9 @@ import socket
 import subprocess
 from pathlib import Path
 
-from commands import when_ready
+import pytest
+
+from commands import curl, when_ready
 from healing import FAST, back, damage
 from slow_machine import scaled, within
 from synod_cluster import (LOCAL, OK, PATIENCE, PORT_IN_USE, SYNOD, USAGE, Cluster, Node, Skip,
@@ -236,6 +238,21 @@ def test_a_member_joins_restarts_and_leaves():
         serve(n, *member(c, *add))
         c.wait_ready(2)
         assert c.get("old", node=2) == "kept" and n.files("removed-*/key")
+
+
+@pytest.mark.parametrize(("invited", "own"), [("localhost", "127.0.0.1"), ("127.0.0.1", "localhost"),
+                                              ("LOCALHOST", "localhost")])
+def test_a_member_without_a_token_may_spell_its_address_otherwise(invited, own):
+    with Cluster(nodes=1, sections=FAST) as c:
+        begin(c)
+        n = c.nodes[2] = Node(c, 2, *free_ports(2))
+        curl(c[1], "cluster/member/add", peerURLs=[f"http://{invited}:{n.peer_port}"], isLearner=True)
+        join = ["--join", f"{n.host}:{c[1].peer_port}", "--name", "n2", "--client", n.endpoint, "--data-dir", n.data_dir]
+        wrong = f"127.0.0.2:{n.peer_port}" if own == "127.0.0.1" else f"{own}:{free_ports(1)[0]}"
+        refused([*join, "--peer", wrong], f"expects no new member at {wrong}, but at {invited}:{n.peer_port};")
+        n.spawn([SYNOD, "serve", *join, "--peer", f"{own}:{n.peer_port}"])
+        n.says("joined cluster")
+        c[1].says("connected to node 2")
 
 
 def test_a_member_joins_after_etcdctl():

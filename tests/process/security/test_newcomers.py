@@ -21,6 +21,7 @@ CERTIFICATES = [
     ("good", "node", "ca", SERVER + PEER, None),
     ("second", "node", "ca", SERVER + PEER, None),
     ("expired", "node", "ca", SERVER + PEER, None),
+    ("named", "node", "ca", SERVER + "subjectAltName=DNS:localhost\n", None),
     ("client-host", "node", "ca", SERVER + CLIENT, None),
     ("elsewhere", "node", "ca", SERVER + ELSEWHERE, None),
     ("foreign", "node", "other-ca", SERVER + PEER, None),
@@ -58,18 +59,18 @@ class Nodes(Cluster):
             self.give(number, name)
             self[number].start()
 
-    def invite(self):
+    def invite(self, host="127.0.0.1"):
         """Does what 'etcdctl member add' does."""
         self[1].says("(n1) leads")
         connection = http.client.HTTPSConnection(
             self[1].endpoint, timeout=PATIENCE, context=client_context(self.certs, "root")
         )
-        body = {"peerURLs": [f"https://127.0.0.1:{self[2].peer_port}"], "isLearner": True}
+        body = {"peerURLs": [f"https://{host}:{self[2].peer_port}"], "isLearner": True}
         connection.request("POST", "/v3/cluster/member/add", json.dumps(body))
         assert connection.getresponse().status == 200
         connection.close()
 
-    def join(self, name, *more):
+    def join(self, name, *more, host="127.0.0.1"):
         self[2].kill()
         self.give(2, name)
         self[2].spawn(
@@ -79,7 +80,7 @@ class Nodes(Cluster):
                 f"--join=127.0.0.1:{self[1].peer_port}",
                 "--name=n2",
                 "--data-dir=n2",
-                f"--peer=127.0.0.1:{self[2].peer_port}",
+                f"--peer={host}:{self[2].peer_port}",
                 f"--client={self.client}",
                 *more,
             ]
@@ -105,6 +106,25 @@ def test_an_initial_member_needs_a_certificate_for_one_of_its_hosts(certs, tls):
         assert BOOTSTRAPPED not in c[1].log() + c[2].log()
         c.give(2, "client-host")
         c[1].says(BOOTSTRAPPED)
+
+
+@pytest.mark.parametrize("tls", [{}, {"peer_cert": "'{name}.pem'", "peer_key": "'{name}.pem'", "peer_ca": "ca.crt"}])
+@pytest.mark.parametrize(
+    ("invited", "own", "wrong", "right"),
+    [("localhost", "127.0.0.1", "good", "named"), ("127.0.0.1", "localhost", "named", "good")],
+)
+def test_a_joiner_that_spells_its_host_otherwise_needs_a_certificate_for_the_invited_one(
+    certs, tls, invited, own, wrong, right
+):
+    with Nodes(certs, listed=1, **tls) as c:
+        shutil.copy(certs / "ca.crt", c.dir)
+        c.begin("good")
+        c.invite(invited)
+        c.join(wrong, "--config", c.config_path, host=own)
+        c[1].says(f"is not valid for {invited}")
+        assert "joined cluster" not in c[2].log()
+        c.join(right, "--config", c.config_path, host=own)
+        c[2].says("joined cluster")
 
 
 @pytest.mark.parametrize(
