@@ -127,11 +127,11 @@ static bool stderr_is_journal(void)
     return strcmp(stream, own) == 0;
 }
 
-static int32_t utc_offset_s(void)
+static int32_t utc_offset_at(int64_t seconds)
 {
-    const time_t now = time(NULL);
+    const time_t moment = seconds;
     struct tm local;
-    return localtime_r(&now, &local) == NULL ? 0 : (int32_t) local.tm_gmtoff;
+    return localtime_r(&moment, &local) == NULL ? 0 : (int32_t) local.tm_gmtoff;
 }
 
 /* For good, and before there is another thread: the node takes the signal when it is able to. */
@@ -161,7 +161,8 @@ int main(int argc, char **argv)
         .disk_exit_code = disk_exit_code != 0 ? disk_exit_code : CLI_LOCAL,
         .init_delay = getenv("SYNOD_INIT_DELAY"),
         .variables = environ,
-        .utc_offset_s = utc_offset_s(),
+        .utc_offset_s = utc_offset_at(time(NULL)),
+        .utc_offset_at = utc_offset_at,
         .program = "/proc/self/exe", /* Unlike uv_exepath, this survives a replaced file. */
         .name = argc > 0 ? argv[0] : "synod",
         .line = argv[0],

@@ -8,7 +8,7 @@
 
 #include "base/text/unicode.h"
 
-enum { SECOND_US = 1000000, EPOCH_DIGITS_MAX = 11 };
+enum { SECOND_US = 1000000, DAY_S = 24 * 60 * 60, EPOCH_DIGITS_MAX = 11 };
 
 static bool take_one_of(struct bytes *text, const char *set)
 {
@@ -73,9 +73,24 @@ static bool take_zone(struct bytes *text, int *ret_offset_s)
     return hours < 24 && minutes < 60;
 }
 
-static bool take_date(struct bytes *text, int64_t *ret_us)
+/* Finds the first and the last moment at which the local clocks show what UTC shows at `shown_s`.
+ * Returns false if the clocks skip that time. mktime would pick one moment without telling. */
+static bool find_local(time_t shown_s, utc_offset_fn *offset_at, time_t *ret_first_s,
+                       time_t *ret_last_s)
 {
-    struct tm t = {.tm_isdst = -1};
+    const time_t by_old_zone = shown_s - offset_at(shown_s - DAY_S);
+    const time_t by_new_zone = shown_s - offset_at(shown_s + DAY_S);
+    const bool old_fits = by_old_zone + offset_at(by_old_zone) == shown_s;
+    const bool new_fits = by_new_zone + offset_at(by_new_zone) == shown_s;
+    *ret_first_s = old_fits ? by_old_zone : by_new_zone;
+    *ret_last_s = new_fits ? by_new_zone : by_old_zone;
+    return old_fits || new_fits;
+}
+
+static bool take_date(struct bytes *text, utc_offset_fn *offset_at, int64_t *ret_us,
+                      int64_t *ret_again_us)
+{
+    struct tm t = {0};
     if (!take_field(text, 4, &t.tm_year) || !take_one_of(text, "-") ||
         !take_field(text, 2, &t.tm_mon) || !take_one_of(text, "-") ||
         !take_field(text, 2, &t.tm_mday) || !take_one_of(text, "Tt ") ||
@@ -96,10 +111,15 @@ static bool take_date(struct bytes *text, int64_t *ret_us)
     }
     t.tm_year -= 1900;
     t.tm_mon -= 1;
-    /* Both functions move a time that does not exist, such as February 30, to one that does. */
+    /* timegm moves a time that does not exist, such as February 30, to one that does. */
     struct tm real = t;
-    *ret_us =
-        ((int64_t) (local ? mktime(&real) : timegm(&real)) - offset_s) * SECOND_US + fraction_us;
+    time_t first_s = timegm(&real) - offset_s;
+    time_t last_s = first_s;
+    if (local && !find_local(first_s, offset_at, &first_s, &last_s)) {
+        return false;
+    }
+    *ret_us = first_s * SECOND_US + fraction_us;
+    *ret_again_us = last_s == first_s ? 0 : last_s * SECOND_US + fraction_us;
     return real.tm_mon == t.tm_mon && real.tm_mday == t.tm_mday && real.tm_hour == t.tm_hour &&
            real.tm_min == t.tm_min;
 }
@@ -114,18 +134,19 @@ static void take_epoch(struct bytes *text, int64_t *ret_us)
     *ret_us = seconds * SECOND_US + take_fraction_us(text);
 }
 
-int parse_time(struct bytes text, uint64_t *ret_us)
+int parse_time(struct bytes text, utc_offset_fn *offset_at, struct parsed_time *ret_time)
 {
     int64_t us = 0;
+    int64_t again_us = 0;
     text = unicode_trim(text);
     if (take_one_of(&text, "@")) {
         take_epoch(&text, &us);
-    } else if (!take_date(&text, &us)) {
+    } else if (!take_date(&text, offset_at, &us, &again_us)) {
         return ERR_INVALID;
     }
     if (text.size > 0 || us <= 0) {
         return ERR_INVALID;
     }
-    *ret_us = (uint64_t) us;
+    *ret_time = (struct parsed_time) {(uint64_t) us, (uint64_t) again_us};
     return OK;
 }

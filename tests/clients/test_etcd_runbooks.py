@@ -241,6 +241,9 @@ def test_the_database_of_one_of_several_members_needs_accept_loss_once_etcd_has_
         with LocalCluster() as local:
             local.command("up", "--detach", "--restore", db, "--accept-loss")
             assert local.get("k") == "later"
+            for file, may_lag in (db, True), (backup, False):
+                preview = synod("revert", "k", "--from", file, "--dir", local.dir)
+                assert preview.returncode == OK and (b"may lack writes" in preview.stderr) == may_lag, preview
 
 
 def test_files_of_etcd_among_those_of_a_node_are_refused(backup):

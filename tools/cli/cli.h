@@ -38,6 +38,7 @@ struct cli_env {
     char *line;                /* the memory of all arguments, which `ps` shows */
     size_t line_size;
     uint64_t seed;
+    int32_t (*utc_offset_at)(int64_t seconds); /* the local time zone: see parse_time.h */
     void (*stop_syncing)(void); /* makes fsync do nothing; call it before any thread starts */
 };
 

@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
-from commands import curl, intercept, relay
-from synod_cluster import OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, synod, wait_for
+from commands import curl, intercept, relay, said
+from synod_cluster import NOT_MET, OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, synod, wait_for
 
 FIRST_PAGE = b"\x18\x10"  # the limit of 16 keys in a RangeRequest
 FIRST_WRITE = b"vanishing"  # a key that no request names earlier
@@ -111,7 +111,7 @@ def test_keys_whose_lease_has_ended_come_back_only_with_detach(c):
     do(c, "del", "alive")
     do(c, "lease", "revoke", ended)
     assert 'skip   "ended": its lease has ended' in do(
-        c, "revert", "", "--prefix", "--all", "--revision", then, "--yes"
+        c, "revert", "", "--prefix", "--all", "--revision", then, "--yes", code=NOT_MET
     )
     assert state(c)[1] == {"alive": keys["alive"]}
     assert '"ended" without its lease' in do(
@@ -119,6 +119,39 @@ def test_keys_whose_lease_has_ended_come_back_only_with_detach(c):
     )
     assert state(c)[1] == {"alive": keys["alive"], "ended": ("1", None)}
     assert "reverted 0 keys" in do(c, "revert", "", "--prefix", "--all", "--revision", then, "--yes", "--detach")
+
+
+@pytest.mark.parametrize("command", ["undo 3", "revert k --revision 2"])
+@pytest.mark.parametrize("later", ["del k", "put k bad"])
+def test_a_key_whose_lease_has_ended_is_a_condition_that_is_not_met(c, command, later):
+    lease = grant(c)
+    for line in f"put k old --lease {lease}", later, f"lease revoke {lease}":
+        do(c, *line.split())
+    for flags in [], ["--yes"]:
+        assert "skip" in do(c, *command.split(), *flags, code=NOT_MET).splitlines()[-1]
+
+
+@pytest.mark.parametrize("command", ["undo 3", "revert k --prefix --revision 2"])
+def test_keys_with_a_live_lease_are_marked_and_counted(c, command):
+    lease = f"--lease={grant(c)}"
+    before = f"put k/freed 1 {lease}", f"put k/held 1 {lease}", "put k/plain 1", "put k/taken 1"
+    after = "put k/freed 2", f"put k/held 2 {lease}", "put k/plain 2", f"put k/taken 2 {lease}", f"put k/new 2 {lease}"
+    for lines in before, after:
+        do(c, "txn", stdin="\n" + "\n".join(lines) + "\n\n\n")
+    leased = ["k/held", "k/new", "k/taken"]
+    steps = json.loads(do(c, *command.split(), "-w", "json"))["keys"]
+    assert [base64.b64decode(step["key"]).decode() for step in steps if step.get("live_lease")] == leased
+    for flags in [], ["--yes"]:
+        *lines, last = do(c, *command.split(), *flags).splitlines()
+        assert [line.split('"')[1] for line in lines if line.endswith(" [live lease]")] == leased
+        assert "5 keys" in last and "; 3 with a live lease" in last
+
+
+@pytest.mark.parametrize("command", ["revert k --from", "snapshot restore"])
+def test_a_local_time_that_happens_twice_is_refused(c, command, tmp_path):
+    env = {"TZ": "CET-1CEST,M3.5.0,M10.5.0/3", "SYNOD_ENDPOINTS": c[1].endpoint}
+    done = synod(*command.split(), tmp_path, "--time", "2026-10-25 02:30", env=env)
+    said(done, USAGE, "'2026-10-25 02:30+02:00' for the first time, or '2026-10-25 02:30+01:00'")
 
 
 def test_detach_leaves_a_key_its_live_lease(c):

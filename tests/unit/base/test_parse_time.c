@@ -7,6 +7,18 @@
 #include "base/text/parse_time.h"
 
 #define SOME_MINUTE_US UINT64_C(1773480360000000) /* 2026-03-14T09:26Z */
+#define CHANGE_S INT64_C(1792890000)
+
+/* The local time zone changes its offset once, at 2026-10-25T01:00Z. */
+static struct zone {
+    int32_t old_minutes;
+    int32_t new_minutes;
+} zone;
+
+static int32_t offset_at(int64_t seconds)
+{
+    return 60 * (seconds < CHANGE_S ? zone.old_minutes : zone.new_minutes);
+}
 
 TEST(test_parse_time_usual_forms_are_read)
 {
@@ -23,9 +35,39 @@ TEST(test_parse_time_usual_forms_are_read)
         {"@1773480361.25", 1250000},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-        uint64_t us = 0;
-        assert_ok(parse_time(bytes_str(cases[i].text), &us));
-        assert_int_equal(us, SOME_MINUTE_US + cases[i].more_us);
+        struct parsed_time time;
+        assert_ok(parse_time(bytes_str(cases[i].text), offset_at, &time));
+        assert_int_equal(time.us, SOME_MINUTE_US + cases[i].more_us);
+        assert_int_equal(time.again_us, 0);
+    }
+}
+
+TEST(test_parse_time_local_time_has_as_many_moments_as_the_clocks_show_it)
+{
+    static const struct {
+        struct zone zone;
+        const char *text;
+        int64_t first_s; /* 0 if the clocks skip the time */
+        int64_t again_s;
+    } cases[] = {
+        {{120, 60}, "2026-10-25 01:59:59", CHANGE_S - 3601, 0},
+        {{120, 60}, "2026-10-25 02:00", CHANGE_S - 3600, CHANGE_S},
+        {{120, 60}, "2026-10-25 02:59:59", CHANGE_S - 1, CHANGE_S + 3599},
+        {{120, 60}, "2026-10-25 03:00", CHANGE_S + 3600, 0},
+        {{120, 60}, "2026-10-25 02:30+02:00", CHANGE_S - 1800, 0},
+        {{-240, -300}, "2026-10-24 20:30", CHANGE_S - 1800, CHANGE_S + 1800},
+        {{660, 630}, "2026-10-25 11:45", CHANGE_S - 900, CHANGE_S + 900},
+        {{60, 120}, "2026-10-25 02:30", 0, 0},
+        {{60, 120}, "2026-10-25 03:00", CHANGE_S, 0},
+        {{0, 0}, "2026-10-25 01:00", CHANGE_S, 0},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct parsed_time time = {0};
+        zone = cases[i].zone;
+        assert_int_equal(parse_time(bytes_str(cases[i].text), offset_at, &time),
+                         cases[i].first_s != 0 ? OK : ERR_INVALID);
+        assert_int_equal(time.us, cases[i].first_s * 1000000);
+        assert_int_equal(time.again_us, cases[i].again_s * 1000000);
     }
 }
 
@@ -50,7 +92,7 @@ TEST(test_parse_time_impossible_or_ambiguous_forms_are_refused)
         "2026-03-14T09:26Zx",
     };
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
-        uint64_t us = 0;
-        assert_int_equal(parse_time(bytes_str(texts[i]), &us), ERR_INVALID);
+        struct parsed_time time;
+        assert_int_equal(parse_time(bytes_str(texts[i]), offset_at, &time), ERR_INVALID);
     }
 }

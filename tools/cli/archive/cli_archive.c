@@ -4,6 +4,7 @@
 #include "tools/cli/archive/cli_archive.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -11,6 +12,7 @@
 #include "base/text/json.h"
 #include "base/text/parse_time.h"
 #include "base/text/shell.h"
+#include "base/text/unicode.h"
 #include "tools/offline/archive/proof.h"
 #include "tools/offline/archive/rotated.h"
 #include "tools/offline/etcd/etcd_file.h"
@@ -18,6 +20,15 @@
 static struct archive_target target_of(const struct cli_value *id)
 {
     return (struct archive_target) {.has_id = id->set, .id = id->set ? (uint64_t) id->number : 0};
+}
+
+/* Returns a local time that the user has typed, with the zone that it has at the moment `us`. */
+static const char *with_zone(struct cli *cli, const char *typed, uint64_t us)
+{
+    const int minutes = cli->env->utc_offset_at((int64_t) (us / 1000000)) / 60;
+    const struct bytes text = unicode_trim(bytes_str(typed));
+    return cli_format(cli, "%.*s%c%02d:%02d", (int) text.size, (const char *) text.data,
+                      minutes < 0 ? '-' : '+', abs(minutes) / 60, abs(minutes) % 60);
 }
 
 int cli_archive_target(struct cli *cli, const struct cli_value *revision,
@@ -32,9 +43,10 @@ int cli_archive_target(struct cli *cli, const struct cli_value *revision,
     if (revision->set && revision->number == 0) {
         return cli_fail(cli, CLI_USAGE, "--revision: the first revision is 1");
     }
-    if (when->set && parse_time(bytes_str(when->text), &target.time_us) != OK) {
+    struct parsed_time time = {0};
+    if (when->set && parse_time(bytes_str(when->text), cli->env->utc_offset_at, &time) != OK) {
         const char *midnight = cli_format(cli, "%s 00:00", when->text);
-        if (parse_time(bytes_str(midnight), &target.time_us) == OK) {
+        if (parse_time(bytes_str(midnight), cli->env->utc_offset_at, &time) == OK) {
             return cli_fail(cli, CLI_USAGE, "--time: '%s' lacks the time of day, as in '%s'",
                             when->text, midnight);
         }
@@ -43,6 +55,14 @@ int cli_archive_target(struct cli *cli, const struct cli_value *revision,
                         "2026-03-14T10:26+01:00, '2026-03-14 10:26' for local time, or @1773480413",
                         when->text);
     }
+    if (time.again_us != 0) {
+        return cli_fail(cli, CLI_USAGE,
+                        "--time: '%s' happens twice, because the clocks go back; write '%s' for "
+                        "the first time, or '%s' for the second",
+                        when->text, with_zone(cli, when->text, time.us),
+                        with_zone(cli, when->text, time.again_us));
+    }
+    target.time_us = time.us;
     *ret_target = target;
     return CLI_OK;
 }
@@ -95,6 +115,9 @@ int cli_past_open(struct cli *cli, const char *path, struct archive_target targe
     }
     if (m.corrupt) {
         cli_note("synod %s: warning: " ETCD_FILE_CORRUPT, command);
+    }
+    if (m.may_lag) {
+        cli_note("synod %s: warning: %s " ETCD_FILE_MAY_LAG, command, path);
     }
     return CLI_OK;
 }

@@ -685,8 +685,7 @@ static int open_to_restore(struct cli *cli, const char *path, struct archive_tar
     } else if (ret_file->etcd != NULL && etcd_file_summary(ret_file->etcd)->may_lag &&
                !accepted.loss) {
         code = cli_fail(cli, CLI_USAGE,
-                        "nothing was restored, because %s is the database of one of several etcd "
-                        "members, and may lack writes that the others have acknowledged; restore "
+                        "nothing was restored, because %s " ETCD_FILE_MAY_LAG "; restore "
                         "what 'etcdctl snapshot save' writes, or if etcd no longer runs, take the "
                         "member with the highest revision in 'synod snapshot status', and add "
                         "--accept-loss",

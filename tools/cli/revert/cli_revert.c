@@ -127,9 +127,10 @@ const struct cli_command cli_revert = {
         "shows what it would do. The old keys come from the cluster's history, or --from a backup\n"
         "or an archive, whose newest revision is the default.\n"
         "\n"
-        "It writes new revisions of up to 100 keys each, so watchers see the changes. A key that\n"
-        "changes while it runs is skipped, and the exit code is then 1. A key gets its old lease\n"
-        "back. If that lease has ended, the key is skipped, unless you give --detach.\n"
+        "It writes new revisions of up to 100 keys each, so watchers see the changes. A key gets\n"
+        "its old lease back. If that lease has ended, the key is skipped and the exit code is 8,\n"
+        "unless you give --detach. A key that changes while it runs, or that you may not write,\n"
+        "is skipped with exit code 1.\n"
         "If the command is interrupted, run it again. It keeps the old values in $TMPDIR.\n",
     .examples =
         "  synod revert --prefix app/ --revision 1200\n"

@@ -179,7 +179,8 @@ const struct cli_command cli_undo = {
     .description =
         "Gives each key that the revision changed its previous value and lease. Without --yes, it\n"
         "only shows what it would do. It skips a key that has been written since, or whose lease\n"
-        "has ended, and then exits with 8. A key that is already in its old state is fine.\n"
+        "has ended, and then exits with 8. A key that you may not write is skipped with exit\n"
+        "code 1. A key that is already in its old state is fine.\n"
         "\n"
         "It writes new revisions of up to 100 keys each. If it is interrupted, run it again.\n"
         "REVISION-LAST includes what other clients wrote in between, so narrow it with KEY.\n"

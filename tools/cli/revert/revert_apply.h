@@ -17,7 +17,7 @@
     {"yes", 0, FLAG_SWITCH, NULL, "write the changes instead of only showing them", NULL}
 
 /* Makes the plan, carries it out, and returns an exit code. That is CLI_REFUSED if the cluster has
- * refused a key, or if a key has changed during a revert. If an undo has skipped a key for another
+ * refused a key, or if a key has changed during a revert. If a key was skipped for another
  * reason, it is CLI_NOT_MET. */
 int revert_apply(struct cli *cli, const struct revert_request *request);
 

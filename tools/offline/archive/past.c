@@ -40,6 +40,7 @@ static int open_backup(struct past *p, struct error *error)
     }
     err = replay_begin(&p->replay, &file, &options, error);
     const bool corrupt = file.etcd != NULL && etcd_file_summary(file.etcd)->corrupt;
+    const bool may_lag = file.etcd != NULL && etcd_file_summary(file.etcd)->may_lag;
     base_close(&file);
     const int64_t newest = p->replay.meta.revision;
     const int64_t oldest =
@@ -48,7 +49,8 @@ static int open_backup(struct past *p, struct error *error)
         (struct past_moment) {.cluster = file.cluster,
                               .revision = o->target.revision != 0 ? o->target.revision : newest,
                               .newest = newest,
-                              .corrupt = corrupt};
+                              .corrupt = corrupt,
+                              .may_lag = may_lag};
     if (err == OK && (p->moment.revision < oldest || p->moment.revision > newest)) {
         return FAIL(error, ERR_NOT_FOUND, "%s has only the revisions %" PRId64 " to %" PRId64,
                     o->path, oldest, newest);

@@ -25,6 +25,7 @@ struct past_moment {
     int64_t newest;   /* the highest revision that the archive or the backup knows of */
     uint64_t time_us; /* when the archiver last knew that it was current; 0 for a file */
     bool corrupt;     /* the file is etcd's, and has its CORRUPT alarm */
+    bool may_lag;     /* the file is the database of one of several etcd members */
     bool ambiguous;   /* the archiver's clock has passed the target's time more than once */
     struct archive_period bounds; /* what time_map_resolve says of the target's time */
     uint64_t archive_id;

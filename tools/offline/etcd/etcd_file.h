@@ -16,6 +16,9 @@ struct bolt_reader;
 
 enum { ETCD_FILE_EXAMPLES = 10, ETCD_FILE_EXAMPLE_SIZE = 100 };
 
+#define ETCD_FILE_MAY_LAG                                                                          \
+    "is the database of one of several etcd members, and may lack writes that the others have "    \
+    "acknowledged"
 #define ETCD_FILE_CORRUPT                                                                          \
     "etcd had raised its CORRUPT alarm, so this data may differ from that of"                      \
     " the other members; compare 'etcdctl endpoint hashkv --cluster', and "                        \
