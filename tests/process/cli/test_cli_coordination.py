@@ -12,11 +12,12 @@ import tempfile
 import threading
 import time
 import urllib.request
+from base64 import b64encode
 from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
-from commands import etcdctl, intercept, said
+from commands import curl, etcdctl, intercept, said
 from lying_proxy import Proxy
 from slow_machine import scaled, unless_stalled, within
 from synod_cluster import (Cluster, Skip, free_ports, synod, wait_for, PATIENCE, SYNOD, OK, REFUSED,
@@ -153,11 +154,28 @@ def test_watch_exec_gets_each_event():
             c.put("k", value)
         run(c, "del", "k")
         r = run(c, "watch", "k", "--rev", 1, "--exec",
-                'echo "$SYNOD_WATCH_REVISION $SYNOD_WATCH_KEY ${SYNOD_WATCH_VALUE-unset} $(wc -c)" >&2;'
+                'value=$(env | sed -n "s/^SYNOD_WATCH_VALU.=//p"); '  # The command does not name that variable.
+                'echo "$SYNOD_WATCH_REVISION $SYNOD_WATCH_KEY $value $(wc -c)" >&2;'
                 "test $SYNOD_WATCH_EVENT_TYPE = PUT")
-        *events, last = r.stderr.decode().splitlines()
-        assert events == ["2 k $(x) y 6", "3 k unset 3", "4 k unset 200000", "5 k  0"], events
+        first, warning, *events, last = r.stderr.decode().splitlines()
+        assert [first, *events] == ["2 k $(x) y 6", "3 k  3", "4 k  200000", "5 k  0"], r
+        assert "warning: SYNOD_WATCH_VALUE cannot be set for revision 3" in warning
         assert r.returncode == LOCAL and "--rev 5" in last, last
+
+
+@pytest.mark.parametrize("unfit", [b"a\0b", b"a" * 65537], ids=["zero", "large"])
+@pytest.mark.parametrize(("part", "other"), [("KEY", "VALUE"), ("VALUE", "KEY")])
+def test_watch_exec_runs_no_command_that_names_a_missing_variable(part, other, unfit):
+    with cluster() as c:
+        for content in b"a" * 65536, unfit, unfit:
+            curl(c[1], "kv/put", **{part.lower(): b64encode(content).decode(), other.lower(): "YQ=="})
+        for word, runs in [(f"$SYNOD_WATCH_{part}", 1), (f"${{SYNOD_WATCH_{part}:-}}", 1),
+                           (f"$SYNOD_WATCH_{other} $SYNOD_WATCH_{part}_2 $MY_SYNOD_WATCH_{part}", 3)]:
+            r = run(c, "watch", "a", "--prefix", "--rev", 1, "--exec",
+                    f': "{word}"; echo RAN >&2; test $SYNOD_WATCH_REVISION != 4')
+            assert r.returncode == LOCAL and r.stderr.count(b"RAN") == runs, r.stderr
+            assert r.stderr.count(f"SYNOD_WATCH_{part} cannot be set for revision 3".encode()) == 1, r.stderr
+            assert r.stderr.count(b"cannot be set") == 1, r.stderr
 
 
 @scaled
@@ -298,6 +316,30 @@ def test_the_guard_has_a_command_line_of_its_own_and_its_death_leaves_no_child(w
         os.kill(int(guard), signal.SIGKILL)
         job.ends(128 + signal.SIGKILL)
         assert not alive(child)
+
+
+@pytest.mark.parametrize("words", ["lock l", "elect e v"])
+def test_the_death_of_the_guard_spares_processes_from_before_the_exec(words, tmp_path):
+    """One bystander is a child, and the other an orphan that the command line inherits while it holds the lock."""
+    entry = tmp_path / "entry"
+    entry.write_text('#!/bin/sh\nsleep 99 2>&- & echo $!\nsleep 99 2>&- & echo $!\n'
+                     f'{{ until [ -e {tmp_path}/go ]; do sleep 0.05; done; sleep 99 & echo $!; }} 2>&- & echo $!\n'
+                     f'exec "{SYNOD}" "$@"\n')
+    entry.chmod(0o700)
+    with cluster() as c:
+        job = Job(c, *words.split(), "--", "sh", "-c", "sleep 99 2>&- & echo $PPID; echo $!; wait", program=entry)
+        helper, marker, parent, guard, child = job.lines(5)
+        (tmp_path / "go").touch()
+        orphan = job.lines(6)[5]
+        wait_for(lambda: not os.path.exists(f"/proc/{parent}"), "the orphan's parent to be reaped")
+        os.kill(int(marker), signal.SIGKILL)
+        wait_for(lambda: not os.path.exists(f"/proc/{marker}"), "another look at the children")
+        os.kill(int(guard), signal.SIGKILL)
+        job.ends(128 + signal.SIGKILL)
+        survivors = [pid for pid in (helper, orphan, child) if alive(pid)]
+        for pid in survivors:
+            os.kill(int(pid), signal.SIGKILL)
+        assert survivors == [helper, orphan]
 
 
 @pytest.mark.parametrize("words", ["lock s -- echo ran", "lock s --wait=0", "elect s v", "elect s --listen"])

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -19,9 +20,11 @@
 #include "base/assert.h"
 #include "base/libc.h"
 #include "base/mem.h"
+#include "base/text/text_file.h"
 #include "tools/cli/cli_internal.h"
 
 enum { VALUE_MAX = 64 * 1024, CANNOT_RUN = 126, NOT_FOUND = 127 };
+enum { CHILDREN_SIZE_MAX = 32 << 20 }; /* enough to list all 2^22 process ids of Linux */
 
 /* What the owner says about the signals that it has received. */
 enum report { REPORT_PENDING, REPORT_NO_SIGNAL, REPORT_SIGNAL };
@@ -36,6 +39,7 @@ struct cli_guard {
     _Atomic bool ended; /* The command has ended, and the guard waits for the report. */
     _Atomic enum report report;
     bool expired; /* the guard sets it; we read it after its end */
+    struct buf bystanders; /* Only the owner uses this list: see note_bystanders. */
 };
 
 uint64_t cli_boot_ms(void)
@@ -58,6 +62,12 @@ static bool is_replaced(const struct cli_child *child, const char *entry)
     return false;
 }
 
+bool cli_variable_fits(const struct cli_variable *v)
+{
+    return v->value.size == 0 ||
+           (v->value.size <= VALUE_MAX && memchr(v->value.data, 0, v->value.size) == NULL);
+}
+
 /* For exec: nobody frees it. */
 static char **environment_new(const struct cli_child *child)
 {
@@ -75,7 +85,7 @@ static char **environment_new(const struct cli_child *child)
     for (uint32_t i = 0; i < child->variables_count; i++) {
         const struct cli_variable *v = &child->variables[i];
         const char *text = v->value.size > 0 ? (const char *) v->value.data : "";
-        if (v->value.size <= VALUE_MAX && memchr(text, 0, v->value.size) == NULL) {
+        if (cli_variable_fits(v)) {
             int n = asprintf(next++, "%s=%.*s", v->name, (int) v->value.size, text);
             ASSERT(n > 0);
         }
@@ -155,24 +165,44 @@ int cli_child_run(const struct cli_child *child, struct bytes input)
 
 /* ---- Inside the guard ---- */
 
-/* A subreaper inherits the children of those it kills, so each round takes a generation. */
-static void kill_descendants(void)
+/* Replaces `list` by a text with the ids of this process's children, with a space before and after
+ * each. If it returns false, errno says why. */
+static bool list_children(struct buf *list)
 {
+    buf_clear(list);
+    text_add(list, " ");
+    const bool listed = text_file_read("/proc/thread-self/children", CHILDREN_SIZE_MAX - 1, list);
+    return buf_append(list, "", 1) == OK && listed;
+}
+
+static bool is_listed(const struct buf *list, pid_t pid)
+{
+    char word[16];
+    (void) snprintf(word, sizeof word, " %d ", pid); /* It fits. */
+    return list->size > 0 && strstr((const char *) list->data, word) != NULL;
+}
+
+/* Kills all descendants but the children in `spared`, a text from list_children, and theirs. A
+ * subreaper inherits the children of those it kills, so each round takes a generation. */
+static void kill_descendants(const struct buf *spared)
+{
+    struct buf children;
+    buf_init(&children, CHILDREN_SIZE_MAX);
     bool killed;
     do {
-        FILE *children = fopen("/proc/thread-self/children", "r");
-        if (children == NULL) {
+        if (!list_children(&children)) {
             cli_note("synod: cannot find the command's children in /proc: %s; they may still be "
                      "running",
                      strerror(errno));
-            return;
+            break;
         }
         killed = false;
-        for (pid_t pid; fscanf(children, "%d", &pid) == 1;) {
-            killed |= kill(pid, SIGKILL) == 0;
+        char *rest = (char *) children.data;
+        for (pid_t pid; (pid = (pid_t) strtol(rest, &rest, 10)) > 0;) {
+            killed |= !is_listed(spared, pid) && kill(pid, SIGKILL) == 0;
         }
-        (void) fclose(children);
     } while (killed && wait(NULL) > 0);
+    buf_release(&children);
 }
 
 /* Waits for a signal, but at most CLI_NAP_MS or until that time. Returns what sigtimedwait does. */
@@ -268,12 +298,30 @@ static int guard_main(struct cli_guard *g, const struct cli_env *env, const stru
     }
     int status = wait_for(command);
     if (!unasked || status > CLI_SIGNALED) {
-        kill_descendants();
+        kill_descendants(&(struct buf) {0});
     }
     return status;
 }
 
 /* ---- The guard's owner ---- */
+
+/* Notes the children that are no part of the command. We may have had them before an exec, or have
+ * inherited them from those. The command's processes become ours only when the guard ends, so a
+ * list counts if the guard has outlived it. Returns whether the guard still runs. */
+static bool note_bystanders(struct cli_guard *g)
+{
+    struct buf children;
+    buf_init(&children, CHILDREN_SIZE_MAX);
+    const bool listed = list_children(&children);
+    const bool runs = g->pid == 0 || !has_ended(g->pid);
+    if (listed && runs) {
+        buf_release(&g->bystanders);
+        g->bystanders = children;
+    } else {
+        buf_release(&children);
+    }
+    return runs;
+}
 
 int cli_guard_new(const struct cli_env *env, const struct cli_child *child,
                   struct cli_deadline deadline, struct cli_guard **ret_guard)
@@ -287,11 +335,13 @@ int cli_guard_new(const struct cli_env *env, const struct cli_child *child,
     g->grace_ms = deadline.grace_ms;
     g->deadline_ms = deadline.at_ms;
     (void) prctl(PR_SET_CHILD_SUBREAPER, 1); /* We inherit the command if the guard is killed. */
+    (void) note_bystanders(g);
     pid_t pid = fork();
     if (pid == 0) {
         _exit(guard_main(g, env, child));
     }
     if (pid < 0) {
+        buf_release(&g->bystanders);
         (void) munmap(g, sizeof *g);
         return ERR_IO;
     }
@@ -316,9 +366,9 @@ bool cli_guard_shares_group(const struct cli_guard *g)
     return g->command != 0 && getpgid(g->command) == getpgrp();
 }
 
-bool cli_guard_ended(const struct cli_guard *g)
+bool cli_guard_ended(struct cli_guard *g)
 {
-    return g->ended || has_ended(g->pid);
+    return g->ended || !note_bystanders(g);
 }
 
 bool cli_guard_finish(struct cli_guard *g, bool signaled, int *ret_status)
@@ -329,8 +379,9 @@ bool cli_guard_finish(struct cli_guard *g, bool signaled, int *ret_status)
     (void) TEMP_FAILURE_RETRY(waitid(P_PID, (id_t) g->pid, &end, WEXITED | WNOWAIT));
     *ret_status = wait_for(g->pid);
     if (end.si_code != CLD_EXITED) {
-        kill_descendants(); /* The guard was killed, and could not do this. */
+        kill_descendants(&g->bystanders); /* The guard was killed, and could not do this. */
     }
+    buf_release(&g->bystanders);
     bool in_time = !g->expired;
     (void) munmap(g, sizeof *g);
     return in_time;

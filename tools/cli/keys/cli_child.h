@@ -17,11 +17,13 @@ struct cli_env;
 
 enum { CLI_SIGNALED = 128 };
 
-/* It stays unset if the value has a zero byte or more than 64 KiB. */
 struct cli_variable {
     const char *name;
     struct bytes value;
 };
+
+/* Returns false if the value has a zero byte or more than 64 KiB. Such a variable stays unset. */
+bool cli_variable_fits(const struct cli_variable *v);
 
 struct cli_child {
     char *const *argv;                    /* ends with NULL; the program is looked up in PATH */
@@ -63,7 +65,8 @@ void cli_guard_signal(const struct cli_guard *g, int number);
 /* Whether the command is still in our process group, and thus gets the terminal's signals, too. */
 bool cli_guard_shares_group(const struct cli_guard *g);
 
-bool cli_guard_ended(const struct cli_guard *g);
+/* Call this often: it also notes which of our children to spare if the guard is killed. */
+bool cli_guard_ended(struct cli_guard *g);
 
 /* Waits for the command and frees the guard. False if the deadline came first. `signaled` says
  * whether we have received a signal to end, so take the pending ones first. */

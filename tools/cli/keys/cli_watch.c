@@ -4,6 +4,7 @@
  * A node that is frozen or cut off looks like one that has nothing to tell. So a linearizable read
  * picks the node for the stream, and another one checks that node every second.
  */
+#include <ctype.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -287,6 +288,7 @@ struct watch {
     struct stream stream;
     struct Api__WatchCreateRequest create; /* start_revision moves on with what was printed */
     const char *exec;
+    uint32_t warned; /* a bit for each variable of `exec` whose absence was reported */
 };
 
 static const char *type_name(const struct Api__Event *event)
@@ -294,11 +296,53 @@ static const char *type_name(const struct Api__Event *event)
     return event->type == API__EVENT__EVENT_TYPE__PUT ? "PUT" : "DELETE";
 }
 
-static int exec_event(struct cli *cli, const char *command, const struct Api__Event *event)
+static bool is_part_of_name(char c)
 {
+    return isalnum((unsigned char) c) || c == '_';
+}
+
+static bool names_variable(const char *command, const char *name)
+{
+    for (const char *at = command; (at = strstr(at, name)) != NULL; at++) {
+        if ((at == command || !is_part_of_name(at[-1])) && !is_part_of_name(at[strlen(name)])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+#define UNSET "%s cannot be set for revision %s, because it has a zero byte or exceeds 64 KiB"
+
+/* A shell would take a missing variable for an empty one. Returns an exit code. */
+static int check_variables(struct watch *w, const struct cli_child *child, const char *revision)
+{
+    for (uint32_t i = 0; i < child->variables_count; i++) {
+        const char *name = child->variables[i].name;
+        if (cli_variable_fits(&child->variables[i])) {
+            continue;
+        }
+        if (names_variable(w->exec, name)) {
+            return cli_fail(w->stream.cli, CLI_LOCAL,
+                            UNSET ", so the command was not run; let it read values from stdin, or "
+                                  "get such keys from -w json, and watch with --rev %s",
+                            name, revision, revision);
+        }
+        if ((w->warned >> i & 1) == 0) {
+            cli_note("synod watch: warning: " UNSET "; the command runs without it, also for later "
+                     "events of this kind",
+                     name, revision);
+            w->warned |= 1U << i;
+        }
+    }
+    return CLI_OK;
+}
+
+static int exec_event(struct watch *w, const struct Api__Event *event)
+{
+    struct cli *cli = w->stream.cli;
     char revision[24];
     (void) snprintf(revision, sizeof revision, "%" PRId64, event->kv->mod_revision); /* it fits */
-    char *const argv[] = {"/bin/sh", "-c", (char *) (uintptr_t) command, NULL};
+    char *const argv[] = {"/bin/sh", "-c", (char *) (uintptr_t) w->exec, NULL};
     const struct cli_variable variables[] = {
         {"SYNOD_WATCH_EVENT_TYPE", bytes_str(type_name(event))},
         {"SYNOD_WATCH_REVISION", bytes_str(revision)},
@@ -307,6 +351,10 @@ static int exec_event(struct cli *cli, const char *command, const struct Api__Ev
     };
     const struct cli_child child = {argv, variables, ARRAY_SIZE(variables)};
     cli_flush(cli);
+    const int code = check_variables(w, &child, revision);
+    if (code != CLI_OK) {
+        return code;
+    }
     int status = cli->out_failed ? 0 : cli_child_run(&child, PB_BYTES(event->kv->value));
     if (status != 0) {
         return cli_fail(cli, CLI_LOCAL,
@@ -349,7 +397,7 @@ static int take_events(struct watch *w, const struct Api__WatchResponse *respons
             cli_print_kvs(cli, &event->kv, 1);
         }
         if (w->exec != NULL) {
-            code = exec_event(cli, w->exec, event);
+            code = exec_event(w, event);
         }
         /* Without fragments, a response holds whole revisions. */
         w->create.start_revision = event->kv->mod_revision + 1;
@@ -444,7 +492,8 @@ const struct cli_command cli_watch = {
         "as after a restore, the watch ends with exit code 1.\n\n"
         "--exec runs one command at a time, and a command that fails ends the watch. It gets\n"
         "SYNOD_WATCH_EVENT_TYPE, SYNOD_WATCH_REVISION, SYNOD_WATCH_KEY and SYNOD_WATCH_VALUE. The\n"
-        "value is also on its stdin, and only there if it has a zero byte or exceeds 64 KiB.\n"
+        "value is also on its stdin. If a key or a value has a zero byte or exceeds 64 KiB, its\n"
+        "variable is unset, and if COMMAND names it, the watch ends instead of running that.\n"
         "Unlike in etcdctl, a word after -- is a key, not a command.\n",
     .examples = "  synod watch greeting\n"
                 "  synod watch --prefix user/ --rev 5 --prev-kv -w json\n"
