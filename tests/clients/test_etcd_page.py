@@ -15,7 +15,7 @@ from synod_cluster import ROOT, Skip
 for name in "etcd", "etcdctl", "etcdutl":
     etcd_program(name)
 os.environ["PATH"] = f"{BUILT}:{os.environ['PATH']}"
-SAVE, RESTORE, VERIFY, DIGEST, RESTORE_IN_PLACE, COMPARE, BACK = blocks("docs/guide/etcd.md")[4:]
+SAVE, RESTORE, VERIFY, LIST_KEYS, RESTORE_IN_PLACE, COMPARE, BACK = blocks("docs/guide/etcd.md")[4:]
 # Where each call of etcd's API is tested.
 CALLS_BY_TEST = {
     "clients/go/differ": "KV.Range KV.RangeStream KV.Put KV.DeleteRange KV.Txn KV.Compact Lease.LeaseGrant "
@@ -95,13 +95,23 @@ db9$ e user add root:secret && e user grant-role root root && e auth enable
 """
 
 
+def move_in_place(run, after_the_snapshot):
+    for block in START_ETCD, SAVE, after_the_snapshot, LIST_KEYS, "db9$ kill $!; wait\n", RESTORE_IN_PLACE:
+        run(block)
+    run(f"db9$ synod etcd {OLD_FLAGS} --data-dir synod &\n")
+
+
 def test_synod_takes_the_place_of_etcd():
     with console() as run:
-        for block in START_ETCD, SAVE, DIGEST, RESTORE_IN_PLACE:
-            run(block)
-        run(f"db9$ kill $!; wait; synod etcd {OLD_FLAGS} --data-dir synod &\n")
+        move_in_place(run, "db9$ true\n")
         run(COMPARE)
         run("you$ etcdctl --endpoints $OLD --user root:secret get '' --prefix\nleased 2 plain 1\n")
+
+
+def test_the_move_in_place_shows_a_write_after_the_snapshot():
+    with console() as run:
+        move_in_place(run, "you$ etcdctl --endpoints $OLD put late 3\n")
+        run(COMPARE.replace("echo same\nsame\n", "echo same || echo differs\n... late ... differs\n"))
 
 
 def test_keys_leases_and_users_move_to_synod_and_back():
