@@ -6,7 +6,7 @@
 install_output = install -D -m 644 /dev/null '$(DESTDIR)$(PREFIX)/$2' && $1 >'$(DESTDIR)$(PREFIX)/$2'
 
 # Puts PREFIX into a systemd unit, and quotes the program if its path has a space.
-UNIT_SED = sed $(if $(word 2,$(PREFIX)),-e 's|/usr/local/bin/synod|"&"|') -e 's|/usr/local/|$(PREFIX)/|'
+UNIT_SED = sed $(if $(word 2,$(PREFIX)),-e 's|/usr/local/bin/synod[-a-z]*|"&"|') -e 's|/usr/local/|$(PREFIX)/|'
 
 # Installed beside the manual: sample configurations, and the files that its pages link to.
 DOC_EXTRAS = cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml cluster-configs/helm CITATION.cff \
@@ -26,7 +26,7 @@ endif
 
 # The playground comes along if it was built, and is brought up to date first.
 install: all install-library $(wildcard $(WASM)/modules.js)
-	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/bin' $(PROGRAMS) cluster-configs/synod-setup
+	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/bin' $(PROGRAMS) cluster-configs/synod-setup cluster-configs/synod-backup
 	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/lib/synod' $(SHIM)
 	$(if $(wildcard $(WASM)/modules.js),install -D -m 644 -t '$(DESTDIR)$(PREFIX)/lib/synod/wasm' $(WASM)/modules.js, \
 	  @echo 'install: synod-sim play can only write replays; for the playground, run make playground and install again')

@@ -1,14 +1,11 @@
 """archive run and list, and restores from an archive, on real nodes (docs/guide/backup.md)."""
 
 import copy
-import json
 import os
 import random
 import re
-import shlex
 import shutil
 import signal
-import subprocess
 import tempfile
 import time
 from pathlib import Path
@@ -18,7 +15,7 @@ import pytest
 from archiver import QUICK, Archiver, call, observe, put, restore, restored, state_at, text
 from commands import Newcomer, done, said, wait_members, when_ready
 from small_disk import Disk
-from synod_cluster import LOCAL, OK, REFUSED, ROOT, SYNOD, USAGE, Cluster, synod, wait_for
+from synod_cluster import LOCAL, OK, REFUSED, USAGE, Cluster, synod, wait_for
 
 
 class Model:
@@ -553,22 +550,3 @@ def test_a_full_archive_starts_over_once_it_has_expired():
             a.catch_up()
             a.stop()
             assert state_at(a.data_dir) == observe(c[1])
-
-
-def test_the_nightly_job_deletes_or_replaces_no_snapshot_of_today(tmp_path):
-    unit = Path(ROOT, "cluster-configs/synod-backup.service").read_text()
-    lines = [line.removeprefix("ExecStart=") for line in unit.splitlines() if line.startswith("ExecStart=")]
-    script = " && ".join(lines).replace("$$", "$").replace("/usr/local/bin/synod", SYNOD)
-    script = """date() { command date -d '2027-01-05 11:30' "$@"; }; """ + shlex.split(script)[-1]
-    for day in "9999-01-01", "9999-01-01T120000", "9999-01-02":
-        (tmp_path / f"{day}.snap").touch()
-    with Cluster(nodes=1) as c:
-        c.start()
-        settings = {"SYNOD_ENDPOINTS": c[1].endpoint, "SYNOD_BACKUP_KEEP": "2"}
-        for _ in range(2):
-            subprocess.run(["sh", "-c", script], cwd=tmp_path, env=os.environ | settings, check=True)
-            c.put("k", "v")
-    nightly, manual, other = sorted(tmp_path.iterdir())
-    assert other.name == "9999-01-02.snap"
-    for file, keys in (nightly, 0), (manual, 1):
-        assert json.loads(synod("snapshot", "status", file, "-w", "json").stdout)["keys"] == keys

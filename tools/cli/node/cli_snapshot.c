@@ -352,8 +352,9 @@ static int publish_to_stdout(struct save *s)
     return code;
 }
 
-/* Refuses to replace a sound backup that has a higher revision, or a file that may be one. */
-static int check_replaced(const struct save *s)
+/* Refuses to replace a sound backup that has a higher revision, or a file that may be one.
+ * ret_cluster gets the cluster of the old file if that file has to be kept, and otherwise 0. */
+static int check_replaced(const struct save *s, uint64_t *ret_cluster)
 {
     struct cli *cli = s->cli;
     struct error why = {0};
@@ -365,15 +366,19 @@ static int check_replaced(const struct save *s)
     int err = stream == NULL ? FAIL(&why, ERR_IO, "cannot open %s: %s", s->path, strerror(errno))
                              : snapshot_file_open(stream, s->path, &old, &why);
     const uint64_t revision = old.revision;
+    const uint64_t cluster = old.cluster;
+    const bool foreign = cluster != 0 && s->file.cluster != 0 && cluster != s->file.cluster;
     snapshot_file_release(&old);
-    if (revision > s->file.revision) { /* Only now is it worth checking the whole file. */
+    const bool opened = err == OK;
+    if (revision > s->file.revision || foreign) { /* Only now is the whole file worth checking. */
         err = snapshot_file_check(stream, s->path, (struct progress_sink){show_progress, cli}, &old,
                                   &why);
     }
     old.stream = stream;
     close_file(&old);
     const bool unsound = err == ERR_CORRUPT || err == ERR_MALFORMED || err == ERR_MISMATCH;
-    if (unsound || (err == OK && revision <= s->file.revision)) {
+    if (unsound || (opened && revision <= s->file.revision)) {
+        *ret_cluster = foreign && !unsound ? cluster : 0;
         return CLI_OK;
     }
     if (err != OK) {
@@ -387,6 +392,31 @@ static int check_replaced(const struct save *s)
                     ", and this store is only at revision %" PRIu64 "; if the store has lost its "
                     "data, restore that backup; otherwise move it away, or give another name",
                     s->path, revision, s->file.revision);
+}
+
+/* Renames the old file, which may be the last backup of that cluster. Creating the new name first
+ * makes sure that the rename replaces no file that an earlier save has kept. */
+static int keep_replaced(const struct save *s, uint64_t cluster)
+{
+    const char *first = cli_format(s->cli, "%s.%016" PRIx64, s->path, cluster);
+    const char *name = first;
+    int fd;
+    for (uint32_t n = 2; (fd = open(name, O_CREAT | O_EXCL | O_WRONLY, 0600)) < 0; n++) {
+        if (errno != EEXIST) {
+            return cannot_write(s, errno);
+        }
+        name = cli_format(s->cli, "%s.%" PRIu32, first, n);
+    }
+    (void) close(fd); /* Nothing was written. */
+    if (rename(s->path, name) != 0) {
+        const int number = errno;
+        (void) unlink(name); /* It is empty. */
+        return cannot_write(s, number);
+    }
+    cli_note("synod %s: warning: %s was a backup of another cluster, or from before a restore, so "
+             "it is kept as %s",
+             s->cli->command->name, s->path, name);
+    return durable_sync_parent(name) ? CLI_OK : cannot_write(s, errno);
 }
 
 static int publish(struct save *s)
@@ -403,7 +433,8 @@ static int publish(struct save *s)
     if (s->piped) {
         return publish_to_stdout(s);
     }
-    const int code = check_replaced(s);
+    uint64_t old_cluster = 0;
+    const int code = check_replaced(s, &old_cluster);
     if (code != CLI_OK) {
         return code;
     }
@@ -411,6 +442,9 @@ static int publish(struct save *s)
         s->named || linkat(AT_FDCWD, part_path(s), AT_FDCWD, s->part, AT_SYMLINK_FOLLOW) == 0;
     if (!s->named || fsync(fd) != 0) {
         return cannot_write(s, errno);
+    }
+    if (old_cluster != 0 && keep_replaced(s, old_cluster) != CLI_OK) {
+        return CLI_LOCAL;
     }
     if (!durable_rename(s->part, s->path)) {
         const int number = errno;
@@ -519,8 +553,9 @@ const struct cli_command cli_snapshot_save = {
         "The file contains every write that was acknowledged before the command started, so the\n"
         "cluster needs a quorum. With auth on, it needs the role root. FILE is replaced only once\n"
         "the new snapshot is complete, verified and on disk, and never if it is a sound backup\n"
-        "with a higher revision. Only its owner can read it, because it contains all values and\n"
-        "password hashes.\n\n"
+        "with a higher revision. A backup of another cluster is kept as FILE.CLUSTER-ID.\n\n"
+        "Only its owner can read FILE, because it contains all values and password hashes. So\n"
+        "after one save by root, the job of another account fails until you move FILE away.\n\n"
         "If FILE is -, the snapshot is verified in $TMPDIR or /var/tmp and then written to\n"
         "stdout, and the summary goes to stderr.\n\n"
         "With --data-dir, it needs no cluster, changes no file in DIR, and never replaces an\n"
@@ -849,8 +884,7 @@ const struct cli_command cli_snapshot_restore = {
         "cluster refuses them. If FILE is -, the snapshot comes from stdin.\n\n"
         "Keys, leases, users and roles are restored. The new cluster continues above every\n"
         "revision that the old one issued, and its history is compacted, so watchers read their\n"
-        "keys again. Give --first-revision if Synod 1.0.0 restored or repaired the old cluster\n"
-        "after the backup was made.\n\n"
+        "keys again. docs/guide/backup.md lists the rare cases that need --first-revision.\n\n"
         "DIR is an archive written by 'synod archive run'. Its log is replayed through a\n"
         "temporary file in $TMPDIR or /var/tmp. --time includes everything that the archiver had\n"
         "received by then, and is refused unless the archiver was following the cluster.\n\n"
