@@ -176,7 +176,7 @@ struct api_connection {
     uint64_t heard_us;         /* when its last bytes came */
     bool abandoned;            /* the client has closed its side long after its last request */
     bool probes_only;          /* it came to the metrics port; the server sets it */
-    enum api_account account;  /* Only a personal node tells others from its owner. */
+    enum api_account account;  /* Only a private node tells others from its owner. */
     bool maybe_browser;        /* its TLS offered HTTP/1.1, as no library for gRPC does */
     bool loopback;             /* the same, in a local cluster: both ends are on loopback */
 };

@@ -147,6 +147,34 @@ int api_admit(struct api_call *call,
     return access == API_WATCHER ? OK : err;
 }
 
+bool api_shut_out(struct api_call *call)
+{
+    const struct replica *r = call->api->replica;
+    const enum api_account account = call->connection->account;
+    if (account == API_ACCOUNT_OWNER || call->method->access == API_OPEN ||
+        auth_enabled(replica_state(r))) {
+        return false;
+    }
+    if (replica_lacks_auth(r) || replica_may_lack_auth(r)) {
+        (void) api_refuse(call, GRPC_UNAVAILABLE, /* Clients then try another node. */
+                          "this node does not know yet whether users are on, and until then serves "
+                          "only its owner");
+    } else if (account == API_ACCOUNT_UNKNOWN) {
+        (void) api_refuse(call, GRPC_FAILED_PRECONDITION,
+                          "this node serves only its owner, but Linux does not show the other end "
+                          "of this connection, as when Windows connects to WSL; connect from "
+                          "inside Linux, turn on users, or let every account in by restarting the "
+                          "node with SYNOD_ALLOW_LOCAL=1");
+    } else {
+        (void) api_refuse(call, GRPC_FAILED_PRECONDITION,
+                          "this node belongs to another account of this machine; start your own "
+                          "with 'synod cluster up --base-port PORT', or ask its owner to turn on "
+                          "users, or to let every account in by restarting it with "
+                          "SYNOD_ALLOW_LOCAL=1");
+    }
+    return true;
+}
+
 int api_check_root(const struct api_call *call)
 {
     const struct replica *r = call->api->replica;

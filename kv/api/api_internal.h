@@ -43,6 +43,7 @@ struct api {
     bool stopping;
     bool leaderless;  /* the streams that require a leader were told to end */
     bool disk_failed; /* The streams were told that the disk fails calls, and a peer is sound. */
+    bool users;       /* Users were on when the streams were last told. */
     uint64_t lost_us; /* since when api_serving is false; UINT64_MAX: it is true */
     uint64_t next_id;
     struct map calls;        /* id -> struct api_call */
@@ -148,6 +149,10 @@ void api_token_keep(struct api_call *call, struct bytes text); /* of its metadat
  * and then calls `caught_up`), those of auth_check_root and replica_read. */
 MUST_USE int api_admit(struct api_call *call,
                        void (*caught_up)(struct api_call *, const struct replica_reply *));
+
+/* While users are off, a private node gives other accounts only the answers of probes. Ends any
+ * other call of theirs, and returns whether it has. */
+MUST_USE bool api_shut_out(struct api_call *call);
 
 /* ---- api_wire.c: as their namesakes in net/http/grpc.h, for whatever protocol c speaks ---- */
 

@@ -12,6 +12,7 @@
 #include "base/enc.h"
 #include "kv/api/api_internal.h"
 #include "kv/replica/replica_backlog.h"
+#include "kv/state/auth/auth.h"
 #include "kv/watch/watch.h"
 #include "proto/pb.h"
 
@@ -193,13 +194,16 @@ static void follow_health(struct api *a, bool healthy)
     bool leaderless = a->node.now_us >= leaderless_at_us(a);
     const struct disk_status *disk = replica_disk_status(a->replica);
     const bool disk_failed = disk->refusing && disk->sound_peer;
-    if (healthy != a->node.healthy || leaderless != a->leaderless ||
-        disk_failed != a->disk_failed) {
+    const bool users = auth_enabled(replica_state(a->replica));
+    const bool health_differs =
+        healthy != a->node.healthy || leaderless != a->leaderless || disk_failed != a->disk_failed;
+    if (health_differs || users != a->users) {
         stream_set_wake_all(&a->streams);
     }
     a->node.healthy = healthy;
     a->leaderless = leaderless;
     a->disk_failed = disk_failed;
+    a->users = users;
 }
 
 static int work(struct api_stream *s)
@@ -239,7 +243,7 @@ void api_streams_work(struct api *a)
     }
     for (struct stream_entry *e; (e = stream_set_pop_woken(&a->streams)) != NULL;) {
         struct api_stream *s = container_of(e, struct api_stream, entry);
-        int err = work(s);
+        int err = api_shut_out(s->call) ? OK : work(s);
         if (err != OK) {
             api_fail(s->call, err);
         }

@@ -554,7 +554,8 @@ static void client_accept(struct client_listener *l)
     if (l->more) {
         return; /* else libuv would go on for as long as new ones come */
     }
-    l->taken++;
+    /* A search in the table takes milliseconds, so one uses up the turn. */
+    l->taken = l->owner.kernel.source == SOCKET_OWNER_TABLE ? TURN_CONNECTIONS : l->taken + 1;
     struct client *c = xcalloc(1, sizeof *c);
     c->clients = clients;
     socket_init(&c->socket, port->context->loop, l->address->is_path, c);
@@ -626,9 +627,9 @@ static int bind_listener(struct client_listener *l, struct error *error)
     }
     rc = rc != 0 ? rc : uv_listen(&l->socket.stream, LISTEN_BACKLOG, on_connection);
     if (rc == 0) {
-        if (!l->address->is_path && !l->clients->probes_only) {
-            owner_check_start(&l->owner, l->clients->port->context->options, place->host.text,
-                              l->address->tls);
+        const enum exposure exposure = l->address->exposure;
+        if (exposure == EXPOSURE_OWNER || exposure == EXPOSURE_OWNER_HIDDEN) {
+            owner_check_start(&l->owner, l->clients->port->context->options, place->host.text);
         }
         return OK;
     }

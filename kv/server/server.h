@@ -41,7 +41,7 @@ struct server_options {
     bool unasked;                  /* dir.create comes from no --init */
     bool as_etcd;                  /* it was started with etcd's flags */
     bool allow_open;               /* it may serve everybody (access/exposure.h) */
-    bool personal;                 /* it serves only its owner (access/owner_check.h) */
+    bool allow_local;              /* it may serve every account of its machine */
     uint32_t sudo_uid;             /* who has started it with sudo; otherwise 0 */
     uint64_t scrub_rate;           /* bytes a second; 0: no scrubbing */
     uint64_t scrub_pause_us;

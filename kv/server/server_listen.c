@@ -178,7 +178,9 @@ static void find_list(struct server *s, const char *key, const char *text, bool 
         } else {
             find(s, key, url->address, &a.place);
         }
-        a.exposure = exposure_of(s->options, url, a.place.host.text);
+        if (list == &s->clients.addresses) {
+            a.exposure = exposure_of(s->options, url, a.place.host.text);
+        }
         if ((a.is_path || a.place.port != 0) && !is_listed(list, &a)) {
             list->at[list->count++] = a;
         }
@@ -234,9 +236,13 @@ static int settle(const struct server *s, struct client_addresses *list, struct 
 
 /* Refuses client addresses that are open by accident. A node that heals has no state that could
  * say whether users are on, so a file remembers that. */
-static int check_exposure(const struct server *s, struct error *error)
+static int check_exposure(struct server *s, struct error *error)
 {
-    const struct client_addresses *list = &s->clients.addresses;
+    struct client_addresses *list = &s->clients.addresses;
+    bool is_open = false;
+    for (uint32_t i = 0; i < list->count; i++) {
+        is_open = is_open || list->at[i].exposure == EXPOSURE_INTENDED;
+    }
     const struct replica *replica = s->context.replica;
     const bool noted = node_dir_has(s->dir.path, NODE_USERS_FILE);
     const bool known = replica != NULL && !replica_may_lack_auth(replica);
@@ -245,9 +251,10 @@ static int check_exposure(const struct server *s, struct error *error)
     int err = noted && !users ? node_dir_delete(s->dir.path, NODE_USERS_FILE, error) : OK;
     bool needed = false;
     for (uint32_t i = 0; err == OK && i < list->count; i++) {
-        const struct client_address *a = &list->at[i];
+        struct client_address *a = &list->at[i];
+        a->exposure = exposure_settle(a->exposure, a->place.host.text, is_open);
         err = exposure_check(s->options, a->exposure, client_address_text(a).text, users, error);
-        needed = needed || a->exposure == EXPOSURE_NEEDS_USERS;
+        needed = needed || exposure_needs_users(a->exposure);
     }
     if (err == OK && needed && !noted) {
         err = node_dir_write(s->dir.path, NODE_USERS_FILE, bytes_str("Users are on.\n"), error);

@@ -244,8 +244,8 @@ void server_figures(void *ctx, struct api_figures *ret_figures)
     };
     for (uint32_t i = 0; i < s->clients.addresses.count; i++) {
         const enum exposure exposure = s->clients.addresses.at[i].exposure;
-        ret_figures->exposed |= exposure != EXPOSURE_NONE;
-        ret_figures->needs_users |= exposure == EXPOSURE_NEEDS_USERS;
+        ret_figures->exposed |= exposure == EXPOSURE_INTENDED || exposure == EXPOSURE_NEEDS_USERS;
+        ret_figures->needs_users |= exposure_needs_users(exposure);
     }
     for (size_t i = 0; i < ARRAY_SIZE(s->links.peers); i++) {
         const struct peer_link *p = &s->links.peers[i];

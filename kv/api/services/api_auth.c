@@ -259,7 +259,8 @@ static int auth_disable(struct api_call *call, const struct ProtobufCMessage *no
     if (figures.needs_users) {
         return api_refuse(call, GRPC_FAILED_PRECONDITION,
                           "only users keep strangers out of this node; to serve everybody, set "
-                          "SYNOD_ALLOW_OPEN=1 on every node, restart them, and repeat this call");
+                          "SYNOD_ALLOW_OPEN=1 on every node (on loopback, SYNOD_ALLOW_LOCAL=1), "
+                          "restart them, and repeat this call");
     }
     return api_execute(call, none);
 }

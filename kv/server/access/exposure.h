@@ -1,6 +1,8 @@
 /*
- * exposure.h - the rule that keeps a node closed: beyond loopback, it serves clients without a
- * certificate only if it is told to, or if it has TLS and its data has users on.
+ * exposure.h - the rule that keeps a node private until its owner says otherwise. Beyond loopback,
+ * it serves clients without a certificate only if it is told to, or if it has TLS and its data has
+ * users on. On loopback, it serves other accounts without a certificate only if it is told to, or
+ * while users are on.
  *
  * A start, `serve --check` and `cluster restart` all ask here.
  */
@@ -12,19 +14,28 @@
 
 struct server_options;
 
-/* What a client address means for other machines. */
-enum exposure {
-    EXPOSURE_NONE,        /* They cannot reach it, or they need a certificate. */
-    EXPOSURE_INTENDED,    /* They need no certificate, and the settings say that this is meant. */
-    EXPOSURE_NEEDS_USERS, /* It has TLS without a CA, so the node starts only with users on. */
-    EXPOSURE_REFUSED,     /* It speaks plain text, so the node does not start. */
+/* Whom a client address lets in. */
+enum exposure : uint8_t {
+    EXPOSURE_NONE,         /* Other machines cannot reach it, or they need a certificate. */
+    EXPOSURE_OWNER,        /* Like EXPOSURE_NONE, but other accounts need users (owner_check.h). */
+    EXPOSURE_OWNER_HIDDEN, /* Like EXPOSURE_OWNER, but the kernel does not tell who connects. */
+    EXPOSURE_INTENDED,     /* Other machines need no certificate, and the settings mean that. */
+    EXPOSURE_NEEDS_USERS,  /* Other machines reach it with TLS, but need no certificate. */
+    EXPOSURE_REFUSED,      /* Other machines reach it in plain text, so the node does not start. */
 };
 
-/* Whether the addresses that speak TLS admit only clients with a certificate. */
-bool exposure_demands_certificates(const struct server_options *o);
+/* Whether a node with such an address starts only with users on, and keeps them on. */
+static inline bool exposure_needs_users(enum exposure exposure)
+{
+    return exposure == EXPOSURE_NEEDS_USERS || exposure == EXPOSURE_OWNER_HIDDEN;
+}
 
-/* Judges a client address of the node. `host` is the numeric host to which the URL leads. */
+/* Judges a client address by itself. `host` is the numeric host to which the URL leads. */
 enum exposure exposure_of(const struct server_options *o, const struct url *url, const char *host);
+
+/* Completes the result of exposure_of, and asks the kernel if that matters. `node_is_open` says
+ * that some client address of the node has EXPOSURE_INTENDED. */
+enum exposure exposure_settle(enum exposure exposure, const char *host, bool node_is_open);
 
 /* Checks that the node may listen at `address`, which has this exposure. `users` says that they
  * are on in the node's data. Errors: ERR_INVALID. */

@@ -7,37 +7,23 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/diag.h"
-#include "kv/server/access/exposure.h"
 #include "kv/server/server.h"
-#include "net/address.h"
-#include "net/socket_owner.h"
 
-void owner_check_start(struct owner_check *check, const struct server_options *o, const char *host,
-                       bool tls)
+void owner_check_start(struct owner_check *check, const struct server_options *o, const char *host)
 {
     ASSERT(!check->active);
-    if (!o->personal || !address_is_loopback(host) || (tls && exposure_demands_certificates(o))) {
-        return;
-    }
     struct stat directory;
     const bool found =
         stat(o->local_cluster != NULL ? o->local_cluster : o->dir.path, &directory) == 0;
     check->directory_uid = found ? directory.st_uid : 0;
     check->sudo_uid = o->sudo_uid;
-    check->active = socket_owner_open(host, &check->channel) == OK;
-    if (!check->active) {
-        DIAG_WARN("the kernel does not tell who connects to %s, so every account of this machine "
-                  "can use this node until 'synod auth enable'",
-                  host);
-    }
+    check->kernel = socket_owner_open(host);
+    check->active = true;
 }
 
 void owner_check_stop(struct owner_check *check)
 {
-    if (check->active) {
-        (void) close(check->channel); /* Nothing waits to be sent. */
-    }
+    socket_owner_close(&check->kernel);
     check->active = false;
 }
 
@@ -47,7 +33,7 @@ enum api_account owner_check_account(const struct owner_check *check, int fd)
     if (!check->active) {
         return API_ACCOUNT_OWNER;
     }
-    if (socket_owner_find(check->channel, fd, &uid) != OK) {
+    if (socket_owner_find(&check->kernel, fd, &uid) != OK) {
         return API_ACCOUNT_UNKNOWN;
     }
     const bool has_started = uid == geteuid() || uid == check->sudo_uid;

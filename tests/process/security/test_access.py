@@ -1,4 +1,4 @@
-"""Whom a node serves by default: nobody beyond loopback, and in a local cluster only its owner."""
+"""Whom a node serves by default: nobody beyond loopback, and on loopback only its owner."""
 
 import contextlib
 import json
@@ -14,11 +14,12 @@ from pathlib import Path
 import pytest
 
 from load import BENCH
-from local_shell import shell_in
+from local_shell import BIN, shell_in
 from machines import Namespace
 from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, SYNOD, USAGE, Cluster, LocalCluster, Skip, synod, wait_for
 
 OPEN = {"SYNOD_ALLOW_OPEN": "1"}
+SHARED = {"SYNOD_ALLOW_LOCAL": "1"}
 TLS = {"cert": "certs/node-n1.crt", "key": "certs/node-n1.key"}
 OTHER, SUDOER = 61001, 61002
 NOT_YOURS = "belongs to another account"
@@ -114,12 +115,15 @@ def test_a_host_name_counts_for_the_address_to_which_it_leads():
         c.serves("--listen-client", "127.1:1")
 
 
+def is_flushed(status_json):
+    """A start goes by the state on disk, and a stop does not always wait for the last flush."""
+    status = json.loads(status_json)[0]["Status"]
+    return status.get("synod_durable_index", 0) >= status["raftAppliedIndex"]
+
+
 def test_tls_with_users_on_starts_and_heals_but_not_once_they_are_off():
     def flushed():
-        """A start goes by the state on disk, and a stop does not always wait for the last flush."""
-        rows = json.loads(c.run("status", "-w", "json", *login, "--endpoints", f"https://{c[1].endpoint}"))
-        status = rows[0]["Status"]
-        return status.get("synod_durable_index", 0) >= status["raftAppliedIndex"]
+        return is_flushed(c.run("status", "-w", "json", *login, "--endpoints", f"https://{c[1].endpoint}"))
 
     def stop():
         wait_for(flushed, "the flush")
@@ -252,22 +256,22 @@ def account(uid):
         os.seteuid(0)
 
 
-def send(node, uid, path, body):
+def send(node, uid, path, body, family=socket.AF_INET):
     with account(uid):
-        connection = socket.socket()
+        connection = socket.socket(family)
     connection.settimeout(PATIENCE)
-    connection.connect((node.host, node.client_port))
+    connection.connect((node.host if family == socket.AF_INET else f"::ffff:{node.host}", node.client_port))
     connection.sendall(f"POST /v3/{path} HTTP/1.0\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
     return connection
 
 
-def answer(node, uid, path="kv/range", body='{"key": "YQ=="}'):
-    with send(node, uid, path, body) as connection:
+def answer(node, uid, path="kv/range", body='{"key": "YQ=="}', family=socket.AF_INET):
+    with send(node, uid, path, body, family) as connection:
         return connection.makefile().read()
 
 
-def is_served(node, uid):
-    said = answer(node, uid)
+def is_served(node, uid, family=socket.AF_INET):
+    said = answer(node, uid, family=family)
     assert (NOT_YOURS in said) != ('"header"' in said), said
     return NOT_YOURS not in said
 
@@ -304,35 +308,148 @@ def test_a_connection_from_another_network_namespace_is_not_blamed_on_an_account
     assert "as when Windows connects to WSL" in said and NOT_YOURS not in said
 
 
-def test_the_variable_shares_a_local_cluster_for_good():
+@pytest.mark.parametrize("variable", ["SYNOD_ALLOW_OPEN", "SYNOD_ALLOW_LOCAL"])
+def test_a_variable_shares_a_local_cluster_until_it_is_set_to_0(variable):
     with account(0), LocalCluster(1) as c:
-        assert synod("cluster", "up", "-d", "--dir", c.dir, env=OPEN).returncode == OK
+        assert synod("cluster", "up", "-d", "--dir", c.dir, env={variable: "1"}).returncode == OK
         c.command("restart")
         assert is_served(c[1], OTHER)
+        assert synod("cluster", "restart", "--dir", c.dir, env={variable: "0"}).returncode == OK
+        c.command("restart")
+        assert not is_served(c[1], OTHER)
 
 
+def test_a_local_cluster_that_other_accounts_share_stays_closed_to_the_network(sh):
+    sh("SYNOD_ALLOW_LOCAL=1 synod cluster up -d -n 1; test ! -e synod-data/cluster.open")
+    sh("""sed -i 's/client: "[0-9.]*/client: "0.0.0.0/' synod-data/cluster.yaml""")
+    assert "SYNOD_ALLOW_OPEN=1" in sh("SYNOD_ALLOW_LOCAL=1 synod cluster restart", LOCAL)
+    assert "SYNOD_ALLOW_LOCAL yes: give 1 (on) or 0 (off)" in sh("SYNOD_ALLOW_LOCAL=yes synod serve", USAGE)
+
+
+CERTS = "tls: {cert: node-n1.crt, key: node-n1.key, "
+ASK = """setpriv --reuid $1 curl -sk --cert user-root.crt --key user-root.key -d {} $2/v3/maintenance/status"""
+
+
+@pytest.mark.needs("curl", "setpriv")
 @pytest.mark.parametrize(
-    ("flags", "settings", "shared"),
+    ("words", "settings", "url", "shared"),
     [
-        ([], "", False),
-        (["--data-dir=data", "--init"], "", True),
-        (["--config=settings.yaml"], "limits.history_keep_ms: 1h", False),
-        (["--config=settings.yaml", "--data-dir=data", "--init"], "limits.history_keep_ms: 1h", True),
-        (["--config=settings.yaml", "--init"], "node.data_dir: data", True),
-        (["--config=settings.yaml"], "node.listen_client: {}", True),
+        ("synod serve", "", "127.0.0.1:2379", False),
+        ("synod serve --data-dir data --init", "", "127.0.0.1:2379", False),
+        ("synod serve --init", "node.data_dir: data", "127.0.0.1:2379", False),
+        ("synod serve", "node.listen_client: 'http://localhost:1'", "localhost:1", False),
+        ("synod serve", "node.listen_client: '[::1]:1'", "[::1]:1", False),
+        ("synod serve", "node.listen_client: [127.0.0.1:1, 'unix://socket']", "127.0.0.1:1", False),
+        ("synod serve", "node.listen_metrics: 'http://0.0.0.0:1'", "127.0.0.1:2379", False),
+        ("synod serve", CERTS + "ca: ca.crt, client_certs: optional}", "https://127.0.0.1:2379", False),
+        ("synod serve --listen-client 10.9.0.1:1,http://127.0.0.1:2", CERTS + "ca: ca.crt}", "127.0.0.1:2", False),
+        ("SYNOD_ALLOW_LOCAL=0 SYNOD_ALLOW_OPEN=0 synod serve", "", "127.0.0.1:2379", False),
+        ("SYNOD_ALLOW_LOCAL=1 synod serve", "", "127.0.0.1:2379", True),
+        ("SYNOD_ALLOW_OPEN=1 synod serve", "", "127.0.0.1:2379", True),
+        ("synod etcd", None, "127.0.0.1:2379", True),
+        ("synod serve", CERTS + "ca: ca.crt}", "https://127.0.0.1:2379", True),
+        ("synod serve --listen-client 127.0.0.1:1,http://10.9.0.1:2", "", "127.0.0.1:1", True),
+        (
+            "synod serve --listen-client 127.0.0.1:1,10.9.0.1:2",
+            CERTS + "client_certs: optional}",
+            "https://127.0.0.1:1",
+            True,
+        ),
+        ("synod serve --listen-client 127.0.0.1:1,unix://socket", "", "--unix-socket socket localhost", True),
     ],
 )
-def test_serve_is_personal_unless_a_directory_or_a_file_places_it(flags, settings, shared):
+def test_whom_a_node_serves_on_loopback(words, settings, url, shared):
     with account(0), Cluster(1) as c:
-        Path(c.dir, "settings.yaml").write_text(settings.format(c[1].endpoint))
-        c[1].spawn([SYNOD, "serve", "--client", c[1].endpoint, "--peer", f"127.0.0.1:{c[1].peer_port}", *flags])
+        Path(c.dir, "settings.yaml").write_text(settings or "{}")
+        script = f"""ip link set lo up; ip address add 10.9.0.1/32 dev lo; umask 0
+            synod cert --dir . --node n1 --hosts 127.0.0.1 >&2; synod cert --dir . --user root >&2
+            chmod a+rx . user-root.key
+            {words} {"" if settings is None else "--config settings.yaml"} &
+            ask() {{ {ASK}; }}
+            until ask 0 '{url}' | grep -q header; do kill -0 $!; sleep 0.05; done
+            ask {OTHER} '{url}'"""
+        said = subprocess.check_output(
+            ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", "sh", "-efc", script],
+            cwd=c.dir,
+            env={"PATH": f"{BIN}:{os.environ['PATH']}"},
+            text=True,
+            timeout=PATIENCE,
+        )
+        assert '"header"' in said if shared else NOT_YOURS in said and "SYNOD_ALLOW_LOCAL=1" in said, said
+
+
+# ---- Kernels that tell less
+
+# Like gVisor, this has no netlink. With NO_TABLE, it has no /proc/net either.
+SANDBOX = """
+#include <dlfcn.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+long syscall(long number, ...);
+int socket(int family, int type, int protocol)
+{
+    errno = EAFNOSUPPORT;
+    return family == 16 /* AF_NETLINK */ ? -1 : (int) syscall(SYS_socket, family, type, protocol);
+}
+void *fopen64(const char *path, const char *mode)
+{
+    void *(*next)(const char *, const char *) = dlsym(RTLD_NEXT, "fopen64");
+    return next(getenv("NO_TABLE") && strstr(path, "/proc/net/") ? "/dev/null" : path, mode);
+}
+void *fopen(const char *path, const char *mode)
+{
+    return fopen64(path, mode);
+}
+"""
+
+
+def sandbox(c):
+    library = f"{c.dir}/sandbox.so"
+    subprocess.run(
+        ["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-xc", "-", "-o", library], input=SANDBOX.encode(), check=True
+    )
+    return {"LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"}
+
+
+@pytest.mark.needs("cc")
+def test_a_node_without_sock_diag_asks_the_table_of_sockets():
+    with account(0), Cluster(1) as c:
+        c[1].start(env=sandbox(c))
         c.wait_ready()
-        assert is_served(c[1], OTHER) == shared
+        assert [is_served(c[1], uid) for uid in (0, OTHER)] == [True, False]
+        assert [is_served(c[1], uid, socket.AF_INET6) for uid in (0, OTHER)] == [True, False]
 
 
-def test_a_connection_that_has_closed_is_refused_and_one_that_waits_is_served():
+@pytest.mark.needs("cc")
+def test_a_node_that_cannot_tell_who_connects_needs_users_or_the_variable():
+    def cluster(*words, code=OK, **more):
+        result = synod("cluster", *words, "--dir", c.dir, env=blind | more)
+        assert result.returncode == code, result
+        return result.stderr.decode()
+
+    with account(0), LocalCluster(1) as c:
+        blind = sandbox(c) | {"NO_TABLE": "1"}
+        assert "SYNOD_ALLOW_LOCAL=1" in cluster("up", "-d", code=LOCAL)
+        cluster("up", "-d", **SHARED)
+        assert "SYNOD_ALLOW_LOCAL=1" in cluster("restart", code=LOCAL, SYNOD_ALLOW_LOCAL="0")
+        assert is_served(c[1], OTHER), "a refused restart stops nothing"
+        for words in "user add root:secret", "auth enable":
+            assert synod(*words.split(), "--endpoints", c[1].endpoint).returncode == OK
+        login = "--user=root:secret", "--endpoints", c[1].endpoint
+        wait_for(lambda: is_flushed(synod("status", "-w", "json", *login).stdout), "the flush")
+        cluster("down")
+        cluster("up", "-d", SYNOD_ALLOW_LOCAL="0")
+        assert '"token"' in answer(c[1], OTHER, "auth/authenticate", '{"name": "root", "password": "secret"}')
+        assert "SYNOD_ALLOW_LOCAL=1" in synod("auth", "disable", *login).stderr.decode()
+
+
+@pytest.mark.needs("cc")
+@pytest.mark.parametrize("sandboxed", [False, True])
+def test_a_connection_that_has_closed_is_refused_and_one_that_waits_is_served(sandboxed):
     with account(0), Cluster(1) as c:
-        c[1].start("--local-cluster", c.dir)
+        c[1].start(env=sandbox(c) if sandboxed else None)
         c.wait_ready()
         c[1].pause()
         send(c[1], OTHER, "kv/put", '{"key": "YQ=="}').close()
@@ -343,9 +460,11 @@ def test_a_connection_that_has_closed_is_refused_and_one_that_waits_is_served():
         assert (c.get("a"), c.get("b")) == (None, "")
 
 
-def test_the_owner_is_never_refused_among_short_connections():
+@pytest.mark.needs("cc")
+@pytest.mark.parametrize(("sandboxed", "count"), [(False, 3000), (True, 100)])
+def test_the_owner_is_never_refused_among_short_connections(sandboxed, count):
     with Cluster(1) as c:
-        c[1].start("--local-cluster", c.dir)
+        c[1].start(env=sandbox(c) if sandboxed else None)
         c.wait_ready()
 
         def call(number):
@@ -355,26 +474,4 @@ def test_the_owner_is_never_refused_among_short_connections():
                 return number % 3 == 0 or '"header"' in connection.makefile().read()
 
         with ThreadPoolExecutor(16) as pool:
-            assert all(pool.map(call, range(3000)))
-
-
-SANDBOX = """
-#include <errno.h>
-#include <sys/syscall.h>
-long syscall(long number, ...);
-int socket(int family, int type, int protocol)
-{
-    errno = EAFNOSUPPORT;
-    return family == 16 /* AF_NETLINK */ ? -1 : (int) syscall(SYS_socket, family, type, protocol);
-}
-"""
-
-
-@pytest.mark.needs("cc")
-def test_a_node_serves_everybody_if_the_kernel_cannot_tell():
-    with account(0), Cluster(1) as c:
-        library = f"{c.dir}/sandbox.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", library], input=SANDBOX.encode(), check=True)
-        c[1].start("--local-cluster", c.dir, env={"LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"})
-        c.wait_ready()
-        assert is_served(c[1], OTHER) and "the kernel does not tell" in c[1].log()
+            assert all(pool.map(call, range(count)))

@@ -4,6 +4,7 @@
  *     DIR/cluster.yaml    its configuration
  *     DIR/cluster.engine  the engine at the last `cluster up`, unless it is the configuration's
  *     DIR/cluster.faults  the active faults, if there are any (net/peer/fault_list.h)
+ *     DIR/cluster.local   exists if a node was started with SYNOD_ALLOW_LOCAL=1
  *     DIR/cluster.open    exists if a node was started with SYNOD_ALLOW_OPEN=1
  *     DIR/cluster.stopped exists while `cluster stop` has stopped all nodes
  *     DIR/NAME/           data of a node

@@ -213,7 +213,9 @@ const struct cli_command cli_etcd = {
         "one of the two. --config-file overrides all other flags and variables.\n\n"
         "On a node without data, --initial-cluster-state new (the default) bootstraps a new\n"
         "cluster. If all disks are unmounted, the nodes then serve an empty store, so change it\n"
-        "to 'existing' after the first start. 'synod etcd --help' describes each flag.\n",
+        "to 'existing' after the first start. 'synod etcd --help' describes each flag.\n\n"
+        "Like etcd, such a node serves everybody who reaches it, also the other accounts of\n"
+        "its machine, unless it requires certificates or has users on.\n",
     .examples = "  synod etcd --data-dir /var/lib/etcd\n"
                 "  synod etcd --config-file /etc/etcd/etcd.conf.yml\n",
     .more_help = etcd_flags_describe,

@@ -228,9 +228,8 @@ const struct cli_command cli_serve = {
         "restarts it, and so does --data-dir alone (with --tls-dir, if it had that). Without\n"
         "--config, all settings have their defaults.\n\n"
         "Beyond loopback, a node needs client certificates, or TLS and users, unless you set\n"
-        "SYNOD_ALLOW_OPEN=1. Without --data-dir, and without members, listen_client or data_dir\n"
-        "in FILE, it serves only your own account and root, unless you set that variable or\n"
-        "turn on users.\n\n"
+        "SYNOD_ALLOW_OPEN=1. On loopback, other accounts than yours and root need certificates\n"
+        "or users too, unless you set that variable or SYNOD_ALLOW_LOCAL=1.\n\n"
         "--check reads FILE, queries the running nodes, and reports differences and risky\n"
         "settings. It exits with 1 if it finds a problem, with 5 if no node can use FILE, and\n"
         "otherwise with 0.\n",

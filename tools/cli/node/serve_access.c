@@ -15,7 +15,14 @@
 #include "kv/server/access/exposure.h"
 #include "net/address.h"
 
-#define OPEN_FILE "cluster.open"
+/* A variable that opens a node, and the file in which a local cluster remembers it. */
+struct choice {
+    const char *variable;
+    const char *file;
+};
+
+static const struct choice ALLOW_OPEN = {"SYNOD_ALLOW_OPEN", "cluster.open"};
+static const struct choice ALLOW_LOCAL = {"SYNOD_ALLOW_LOCAL", "cluster.local"};
 
 /* Returns the value of the variable, or "". */
 static const char *variable(const struct cli *cli, const char *name)
@@ -24,33 +31,30 @@ static const char *variable(const struct cli *cli, const char *name)
     return value == NULL ? "" : value;
 }
 
-/* Whether the file has only settings: it names no members, client address or data directory. */
-static bool has_only_settings(const struct config *c)
+/* `cluster` is the directory of the node's local cluster, or NULL. */
+static int read_choice(struct cli *cli, struct choice choice, const char *cluster, bool *ret_on)
 {
-    return c->cluster.members_count == 0 && c->node.listen_client[0] == '\0' &&
-           strcmp(c->node.data_dir, DEFAULT_DATA_DIR) == 0;
+    const char *value = variable(cli, choice.variable);
+    if (value[0] == '\0') {
+        *ret_on = cluster != NULL && node_dir_has(cluster, choice.file);
+    } else if (strcmp(value, "1") == 0 || strcmp(value, "0") == 0) {
+        *ret_on = value[0] == '1';
+    } else {
+        return cli_fail(cli, CLI_USAGE, "%s %.60s: give 1 (on) or 0 (off)", choice.variable, value);
+    }
+    return CLI_OK;
 }
 
 int serve_access_read(struct cli *cli, const struct cli_args *args, struct serve *s)
 {
     struct server_options *o = &s->options;
-    const struct cli_value *v = args->values;
-    const bool local = v[SERVE_LOCAL_CLUSTER].set;
-    const char *allow = variable(cli, "SYNOD_ALLOW_OPEN");
-    if (allow[0] == '\0') {
-        o->allow_open = local && node_dir_has(v[SERVE_LOCAL_CLUSTER].text, OPEN_FILE);
-    } else if (strcmp(allow, "1") == 0 || strcmp(allow, "0") == 0) {
-        o->allow_open = allow[0] == '1';
-    } else {
-        return cli_fail(cli, CLI_USAGE, "SYNOD_ALLOW_OPEN %.60s: give 1 (on) or 0 (off)", allow);
-    }
-    const bool casual = !v[SERVE_DATA_DIR].set && has_only_settings(s->config);
-    o->personal = !o->allow_open && (local || casual);
+    const char *cluster = text_or(args, SERVE_LOCAL_CLUSTER, NULL);
     int64_t uid;
     if (cli_parse_number(variable(cli, "SUDO_UID"), &uid) == OK && uid > 0 && uid < UINT32_MAX) {
         o->sudo_uid = (uint32_t) uid;
     }
-    return CLI_OK;
+    const int code = read_choice(cli, ALLOW_OPEN, cluster, &o->allow_open);
+    return code != CLI_OK ? code : read_choice(cli, ALLOW_LOCAL, cluster, &o->allow_local);
 }
 
 /* Returns the addresses at which the node will listen for clients, as a list of URLs. */
@@ -104,18 +108,22 @@ static int check_addresses(struct cli *cli, const struct serve *s, bool resolves
     struct url_list urls = {0};
     const char *cause;
     ERR_IGNORE(url_list_parse(client_urls(cli, s), &urls, &cause)); /* The start will say why. */
-    for (const struct url *url = urls.at; url < urls.at + urls.count; url++) {
-        struct address_text host;
-        if (!find_host(url, resolves, &host)) {
+    struct address_text hosts[URLS_MAX];
+    enum exposure exposures[URLS_MAX];
+    bool may_be_open = false;
+    for (uint32_t i = 0; i < urls.count; i++) {
+        const bool found = find_host(&urls.at[i], resolves, &hosts[i]);
+        exposures[i] = found ? exposure_of(o, &urls.at[i], hosts[i].text) : EXPOSURE_NONE;
+        may_be_open |= found ? exposures[i] == EXPOSURE_INTENDED : !urls.at[i].is_path;
+    }
+    for (uint32_t i = 0; i < urls.count; i++) {
+        const enum exposure exposure = exposure_settle(exposures[i], hosts[i].text, may_be_open);
+        if (exposure_needs_users(exposure) && ret_needs_users != NULL) {
+            *ret_needs_users |= exposure == EXPOSURE_NEEDS_USERS;
             continue;
         }
-        const enum exposure exposure = exposure_of(o, url, host.text);
-        if (exposure == EXPOSURE_NEEDS_USERS && ret_needs_users != NULL) {
-            *ret_needs_users = true;
-            continue;
-        }
-        const bool users = exposure == EXPOSURE_NEEDS_USERS && offline_has_users(o->dir.path);
-        if (exposure_check(o, exposure, url->address, users, &cli->failure) != OK) {
+        const bool users = exposure_needs_users(exposure) && offline_has_users(o->dir.path);
+        if (exposure_check(o, exposure, urls.at[i].address, users, &cli->failure) != OK) {
             return cli_fail_error(cli, CLI_LOCAL);
         }
     }
@@ -123,11 +131,15 @@ static int check_addresses(struct cli *cli, const struct serve *s, bool resolves
 }
 
 /* Later commands, in any terminal, start the nodes of a local cluster with the same choice. */
-static int record_choice(struct cli *cli, const char *dir, bool allow_open)
+static int record_choice(struct cli *cli, struct choice choice, const char *cluster)
 {
-    const struct node_path path = node_dir_path(dir, OPEN_FILE);
+    const char *value = variable(cli, choice.variable);
+    if (cluster == NULL || value[0] == '\0') {
+        return CLI_OK;
+    }
+    const struct node_path path = node_dir_path(cluster, choice.file);
     bool done;
-    if (allow_open) {
+    if (value[0] == '1') {
         const int fd = open(path.text, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
         done = fd >= 0 && close(fd) == 0;
     } else {
@@ -139,15 +151,13 @@ static int record_choice(struct cli *cli, const char *dir, bool allow_open)
 
 int serve_access_start(struct cli *cli, const struct cli_args *args, const struct serve *s)
 {
-    const struct cli_value *cluster = &args->values[SERVE_LOCAL_CLUSTER];
+    const char *cluster = text_or(args, SERVE_LOCAL_CLUSTER, NULL);
     const bool has_data = !node_dir_lacks(s->options.dir.path, "log") ||
                           !node_dir_lacks(s->options.dir.path, NODE_USERS_FILE);
-    bool needs_users;
-    const int code = check_addresses(cli, s, false, has_data ? &needs_users : NULL);
-    if (code != CLI_OK || !cluster->set || variable(cli, "SYNOD_ALLOW_OPEN")[0] == '\0') {
-        return code;
-    }
-    return record_choice(cli, cluster->text, s->options.allow_open);
+    bool needs_users = false;
+    int code = check_addresses(cli, s, false, has_data ? &needs_users : NULL);
+    code = code != CLI_OK ? code : record_choice(cli, ALLOW_OPEN, cluster);
+    return code != CLI_OK ? code : record_choice(cli, ALLOW_LOCAL, cluster);
 }
 
 int serve_access_predict(struct cli *cli, const struct serve *s, bool *ret_needs_users)

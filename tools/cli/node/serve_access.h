@@ -1,18 +1,18 @@
 /*
- * serve_access.h - whom a node may serve: SYNOD_ALLOW_OPEN, a local cluster's record of it, and
- * what kv/server/access/exposure.h will say at the start. All functions return an exit code.
+ * serve_access.h - whom a node may serve: the variables SYNOD_ALLOW_*, a local cluster's record of
+ * them, and what kv/server/access/exposure.h will say at the start. All functions return an exit
+ * code.
  */
 #ifndef SYNOD_TOOLS_CLI_NODE_SERVE_ACCESS_H
 #define SYNOD_TOOLS_CLI_NODE_SERVE_ACCESS_H
 
 #include "tools/cli/node/serve_options.h"
 
-/* Sets the options allow_open, personal and sudo_uid. `args` and s->config must be as the user
- * gave them. */
+/* Sets the options allow_open, allow_local and sudo_uid. */
 int serve_access_read(struct cli *cli, const struct cli_args *args, struct serve *s);
 
 /* For a node that is starting: refuses what its settings already show, before any file changes,
- * and records the variable in a local cluster. It leaves host names and users to the server. */
+ * and records the variables in a local cluster. It leaves host names and users to the server. */
 int serve_access_start(struct cli *cli, const struct cli_args *args, const struct serve *s);
 
 /* Fails if the member that `s` is mapped for would be refused. It resolves host names and reads the

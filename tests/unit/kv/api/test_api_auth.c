@@ -6,6 +6,9 @@
 #include "kv/api/api_internal.h"
 #include "tools/client/client.h"
 #include "kv/watch/watch.h"
+#include "proto/election.pb-c.h"
+#include "proto/health.pb-c.h"
+#include "proto/lock.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "tests/support/auth_make.h"
 #include "tests/support/test.h"
@@ -159,6 +162,48 @@ TEST(test_api_auth_a_login_outlasts_a_new_token_key)
     front_settle();
     assert_int_equal(get(token_of(login)), GRPC_OK);
     assert_int_equal(get(alice), GRPC_UNAUTHENTICATED);
+}
+
+TEST(test_api_auth_disable_ends_every_stream_of_another_account_but_its_probe)
+{
+    const struct {
+        const char *path;
+        const void *request;
+        int status;
+    } streams[] = {
+        {CLIENT_WATCH, API_WATCH("a"), GRPC_FAILED_PRECONDITION},
+        {"/etcdserverpb.Lease/LeaseKeepAlive", API_KEEP_ALIVE(1), GRPC_FAILED_PRECONDITION},
+        {CLIENT_OBSERVE, API_NEW(LeaderRequest, leader_request, .name = API_DATA("e")),
+         GRPC_FAILED_PRECONDITION},
+        {"/v3lockpb.Lock/Lock",
+         API_NEW(LockRequest, lock_request, .name = API_DATA("l"), .lease = 1),
+         GRPC_FAILED_PRECONDITION},
+        {"/grpc.health.v1.Health/Watch", API_NEW(HealthCheckRequest, health_check_request),
+         FRONT_OPEN},
+    };
+    struct front_call *calls[ARRAY_SIZE(streams)];
+    front.connection.account = API_ACCOUNT_OTHER;
+    ask(root, "/etcdserverpb.Lease/LeaseGrant", API_GRANT(1, 60));
+    ask(root, CLIENT_PUT, API_PUT("l/held", "1"));
+    for (size_t i = 0; i < ARRAY_SIZE(streams); i++) {
+        calls[i] = front_open(streams[i].path);
+        front_send(calls[i], streams[i].request);
+        if (i >= 2) { /* These take only one request. */
+            front_send(calls[i], NULL);
+        }
+        front_settle();
+        assert_int_equal(calls[i]->status, FRONT_OPEN);
+    }
+    const uint32_t answers = calls[0]->count;
+    struct front_call *disable = front_unary(AUTH "AuthDisable", AUTH_DISABLE);
+    struct front_call *put = front_unary(CLIENT_PUT, API_PUT("a", "private"));
+    front_settle();
+    assert_int_equal(disable->status, GRPC_OK);
+    assert_int_equal(put->status, GRPC_OK);
+    assert_int_equal(calls[0]->count, answers);
+    for (size_t i = 0; i < ARRAY_SIZE(streams); i++) {
+        assert_int_equal(calls[i]->status, streams[i].status);
+    }
 }
 
 TEST(test_api_auth_only_the_right_password_logs_in)
