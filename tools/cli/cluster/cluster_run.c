@@ -21,10 +21,9 @@
 #include "base/mem.h"
 #include "tools/cli/cluster/cluster.h"
 #include "tools/cli/cluster/cluster_access.h"
+#include "tools/cli/cluster/cluster_ports.h"
 #include "kv/datadir/node_dir.h"
-#include "net/address.h"
 #include "net/peer/fault_list.h"
-#include "net/port.h"
 
 enum {
     STOP_MS = 10000, /* longer than a node's own patience with open requests, timing.grace_ms */
@@ -32,8 +31,6 @@ enum {
     POLL_MS = 50,
     ASK_MS = 500,
     ADOPT_MS = 1000,
-    FREE_POLLS = 20, /* a node that was killed lets go of its lock a moment before its ports */
-    PORT_WAIT_MS = 75000, /* Linux keeps the port of a closed connection for about 60 s. */
 };
 
 #define STOPPED_FILE "cluster.stopped"
@@ -185,46 +182,6 @@ static int run_begin(struct run *r)
     return CLI_OK;
 }
 
-#define OTHER_PORTS                                                                                \
-    "choose other ports in your --config file, or with --base-port PORT (for make: BASE_PORT=PORT)"
-
-/* Waits while the address is in use: briefly for a listener, and longer for a connection. */
-static int await_address(struct run *r, const struct node *n, const struct config_address *a)
-{
-    struct cluster *c = r->cluster;
-    const uint64_t end_ms = cli_now_ms() + (c->port_wait_ms > 0 ? c->port_wait_ms : PORT_WAIT_MS);
-    const char *what =
-        cli_format(c->cli, "%s cannot listen on %s", n->name, cli_address(c->cli, "", a));
-    struct addresses found;
-    struct address_text own;
-    address_resolve(a->host, a->port, &found);
-    /* Of other trouble the node says what is wrong. */
-    for (uint32_t polls = 0;
-         addresses_own(&found, &own) && address_try(own.text, a->port) == EADDRINUSE; polls++) {
-        struct port_holder holder;
-        const bool held = polls >= FREE_POLLS && port_is_held(own.text, a->port, &holder);
-        if (polls >= FREE_POLLS && !held && address_try(own.text, a->port) == EADDRINUSE) {
-            return cli_fail(c->cli, CLI_PORT_IN_USE,
-                            "%s: the address is in use, perhaps by another cluster; " OTHER_PORTS
-                            ", or stop that cluster with 'synod cluster down --dir ITS_DIRECTORY'",
-                            what);
-        }
-        if (held && cli_now_ms() >= end_ms) {
-            return cli_fail(c->cli, CLI_PORT_IN_USE, "%s: %s; try again later, or " OTHER_PORTS,
-                            what, holder.text);
-        }
-        if (held && polls == FREE_POLLS) {
-            cli_note("%s yet: %s; waiting", what, holder.text);
-        }
-        const int number = wait_signal(r, held ? ASK_MS : POLL_MS);
-        if (number != 0 && number != SIGCHLD) {
-            c->interrupted = true;
-            return cli_fail(c->cli, CLI_PORT_IN_USE, "%s: the address is still in use", what);
-        }
-    }
-    return CLI_OK;
-}
-
 /* Whoever listens where a node should would answer in its place, and look like this cluster. */
 static int check_addresses(struct run *r, struct node *n)
 {
@@ -237,8 +194,7 @@ static int check_addresses(struct run *r, struct node *n)
                            ? config->node.listen_client
                            : cli_address(cli, "", &config->listen_client);
     n->listen_peer = cli_address(cli, "", &config->listen_peer);
-    const int code = await_address(r, n, &config->listen_client);
-    return code != CLI_OK ? code : await_address(r, n, &config->listen_peer);
+    return cluster_await_ports(r->cluster, &r->signals);
 }
 
 /* A node that inherited a lock or a pipe of our caller would keep it open. musl's posix_spawn

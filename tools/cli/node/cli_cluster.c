@@ -15,6 +15,7 @@
 #include "tools/cli/cluster/cluster_targets.h"
 #include "tools/cli/node/other_data.h"
 #include "tools/cli/node/serve_options.h"
+#include "tools/cli/node/start_check.h"
 #include "kv/config/config_flat.h"
 #include "kv/datadir/node_data.h"
 #include "kv/datadir/node_dir.h"
@@ -313,6 +314,22 @@ static int check_old_data(const struct cluster *c, const struct config *wanted, 
     return CLI_OK;
 }
 
+/* Deletes the data, unless the new cluster could not start. */
+static int start_over(const struct cluster *c, struct config *wanted, bool restores)
+{
+    const bool had_data = !cluster_is_new(c);
+    int code = c->config == NULL ? CLI_OK : start_check_successor(c, wanted, restores);
+    if (code != CLI_OK) {
+        cli_note("nothing was deleted, because the new cluster could not start");
+        return code;
+    }
+    code = cluster_delete_data(c, restores ? wanted : NULL);
+    if (code == CLI_OK && had_data) {
+        cli_note("deleted the old data in %s", c->dir);
+    }
+    return code;
+}
+
 /* Makes `text` the configuration of the directory. It changes nothing before all is checked. */
 static int replace_config(struct cluster *c, struct bytes text, const char *origin,
                           const struct cli_args *args)
@@ -342,7 +359,7 @@ static int replace_config(struct cluster *c, struct bytes text, const char *orig
                         "%s'",
                         c->dir, shell_word(c->dir).text);
     } else if (fresh) {
-        code = cluster_delete_data(c, args->values[UP_RESTORE].set ? wanted : NULL);
+        code = start_over(c, wanted, args->values[UP_RESTORE].set);
     }
     config_free(c->config);
     c->config = wanted;

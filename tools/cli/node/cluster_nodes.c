@@ -13,8 +13,7 @@
 #include "tools/cli/cluster/cluster_targets.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/node/cli_review.h"
-#include "tools/cli/node/serve_access.h"
-#include "net/address.h"
+#include "tools/cli/node/start_check.h"
 #include "net/peer/fault_list.h"
 
 #define LINES_DEFAULT 20
@@ -164,39 +163,6 @@ static int show_logs(const struct targets *t, uint32_t set, const struct cli_val
                     t->cluster->dir);
 }
 
-/* Fails if the member's settings, certificates or addresses would keep it from starting. */
-static int check_start(const struct cluster *c, const char *name)
-{
-    struct cli *cli = c->cli;
-    const struct cli_args args = {
-        .values = {
-            [SERVE_DATA_DIR] = {.set = true, .text = cluster_path(c, name, "")},
-            [SERVE_TLS_DIR] = {.set = c->certs != NULL, .text = c->certs},
-            [SERVE_LOCAL_CLUSTER] = {.set = true, .text = c->dir},
-        }};
-    struct serve s = {.config = c->config, .options.local_cluster = c->dir};
-    struct review r = {.cli = cli,
-                       .config = c->config,
-                       .data_dir = args.values[SERVE_DATA_DIR].text,
-                       .findings.arena = &cli->arena};
-    int code = serve_access_read(cli, &args, &s);
-    code = code != CLI_OK ? code : serve_choose_node(cli, c->config, name);
-    code = code != CLI_OK ? code : serve_map_options(cli, &args, &s);
-    code = code != CLI_OK ? code : serve_access_predict(cli, &s, NULL);
-    code = code != CLI_OK ? code : review_tls(&r, c->config->self, &s.options);
-    const char *hosts[] = {c->config->listen_client.host, c->config->listen_peer.host};
-    for (size_t i = 0; code == CLI_OK && i < ARRAY_SIZE(hosts); i++) {
-        if (address_try(hosts[i], 0) == EADDRNOTAVAIL) {
-            code = cli_fail(cli, CLI_LOCAL, "this machine does not have the address %s; correct %s",
-                            hosts[i], c->config->file);
-        }
-    }
-    if (code != CLI_OK) {
-        cli_note("no node was stopped, because %s could not start again", name);
-    }
-    return code;
-}
-
 /* A restart ends at the first failure, so that what no check foresaw costs only one node. */
 static int start_each(const struct targets *t, uint32_t set, const struct cli_value *v)
 {
@@ -204,7 +170,11 @@ static int start_each(const struct targets *t, uint32_t set, const struct cli_va
     const bool restarts = c->cli->command == &cli_cluster_restart;
     int result = cluster_check_members(c, set);
     for (uint32_t i = 0; i < t->count && restarts && result == CLI_OK; i++) {
-        result = targets_has(set, i) ? check_start(c, t->members[i].name) : CLI_OK;
+        const char *name = t->members[i].name;
+        result = targets_has(set, i) ? start_check_member(c, name) : CLI_OK;
+        if (result != CLI_OK) {
+            cli_note("no node was stopped, because %s could not start again", name);
+        }
     }
     if (result != CLI_OK) {
         return result;
