@@ -3,7 +3,9 @@
 
 import base64
 import json
+import re
 
+from console import NETWORK, blocks, console
 from synod_cluster import OK, REFUSED, Cluster, synod, wait_for
 
 SETTINGS = {
@@ -78,3 +80,14 @@ def test_offline_tools_read_value_files_and_name_a_damaged_one():
         assert restored[1].files("state*/*.val")
         restored.start()
         assert restored.get("k1") == value(1)
+
+
+def test_the_page_on_stores():
+    """Sequence numbers and the names of value files are random, and the size of the segment depends on timing."""
+    page = "".join(blocks("docs/internals/stores.md")).replace("127.0.0.1", NETWORK + "1")
+    page = re.sub(r"\b\d{17}\b|\b[0-9a-f]{16}(?=\.val)|\b\d+(?= log/)", "...", page)
+    with console() as run:
+        try:
+            run(f"you$ export SYNOD_ENDPOINTS={NETWORK}1:2379\n" + page)
+        finally:
+            run("you$ synod cluster down; true\n")
