@@ -32,6 +32,9 @@ static int run(const struct cmd_args *args, struct buf *error)
     for (uint32_t number = 1; err == OK && play_next_line(&script, &line); number++) {
         buf_clear(&out);
         err = play_run_line(p, line, number, &out);
+        if (err == OK && bytes_empty(script)) { /* The script may have had no command. */
+            err = play_check_setup(p, &out);
+        }
         if (err != OK) {
             err = cmd_wrong(error, "%s:%u: %.*s", path, number, (int) out.size, (char *) out.data);
         } else if (words) {

@@ -16,6 +16,7 @@ struct letter {
     struct list_node node;
     uint64_t id;
     struct trace_event about; /* engine, message, from, to, epoch */
+    struct play_topic answers;
     uint64_t sent_us;
     uint64_t due_us;  /* of its next copy */
     uint64_t next_us; /* the same, while the events are searched; UINT64_MAX: there is none */
@@ -80,6 +81,7 @@ void film_sent(void *film, const struct message *m, uint64_t send_us, uint64_t a
                   .from = m->from,
                   .to = m->to,
                   .epoch = m->epoch},
+        .answers = play_answer_topic(m),
         .sent_us = send_us,
         .due_us = arrive_us != 0 ? arrive_us : send_us + u64_max(link->delay.min, 1),
         .next_us = UINT64_MAX,
@@ -106,8 +108,7 @@ void film_arrives(void *film, const struct flight *flight)
     if (l != NULL) {
         tell(f, l, TRACE_RECEIVE, NULL);
         if (!l->idle && !l->arrived) {
-            play_tally_arrived(&f->tally, (struct play_way){l->about.from, l->about.to},
-                               l->about.message);
+            play_tally_arrived(&f->tally, l->answers);
         }
         l->arrived = true;
     }

@@ -261,7 +261,7 @@ static bool on_arrival(void *play, const struct test_packet *packet, bool lost)
         play_forwarded(p, m);
         return false;
     }
-    play_tally_arrived(&p->tally, (struct play_way){m->from, m->to}, m->type);
+    play_tally_arrived(&p->tally, play_answer_topic(m));
     return true;
 }
 

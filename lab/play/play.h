@@ -65,7 +65,7 @@
  *
  * Counts. `messages` went from one node to another, `idle` ones apart. A round trip is a request
  * and its answers; one that goes to several nodes at once counts once, and idle ones do not count.
- * Nor does the way of a forwarded put. Two in a row count as one if no node answers both.
+ * Nor does the way of a forwarded put. Requests that share their first answer count as one.
  * `writes` became durable, on all disks together. `leaderless` is the time in which no node led
  * that a majority followed and could reach; null under Basic Paxos, which has no leader.
  *
@@ -104,6 +104,9 @@ void play_free(struct play *p);
  * ERR_LIMIT: the line changes nothing, and a sentence in `error` says what is wrong and what would
  * be right. */
 MUST_USE int play_line(struct play *p, struct bytes line, uint32_t number, struct buf *error);
+
+/* Checks that the settings fit together, as the first command does. Errors: as play_line. */
+MUST_USE int play_check_setup(const struct play *p, struct buf *error);
 
 /* Appends the frame to `out`, which has no limit, and forgets the events in it. Starts the nodes if
  * no line has done that. */

@@ -242,7 +242,10 @@ void play_cost_sent(struct play *p, struct test_packet *packet)
     for (uint32_t id = oldest_call(p); id <= p->calls_count; id++) {
         if (p->calls[id - 1].op == PLAY_GET ? serves_get(p, m, id) : serves_write(p, m, id)) {
             packet->tag |= bit_of(id);
-            (void) play_tally_sent(&cost_of(p, id)->tally, m, true); /* not idle */
+            cost_of(p, id)->tally.messages++;
+            if (p->calls[id - 1].state != PLAY_OK) { /* No call waits for a node that catches up. */
+                play_tally_asked(&cost_of(p, id)->tally, m);
+            }
         }
     }
 }
@@ -268,7 +271,7 @@ void play_cost_arrived(struct play *p, const struct test_packet *packet)
     const struct message *m = packet->message;
     for (uint32_t id = oldest_call(p); id <= p->calls_count; id++) {
         if ((packet->tag & bit_of(id)) != 0) {
-            play_tally_arrived(&cost_of(p, id)->tally, (struct play_way) {m->from, m->to}, m->type);
+            play_tally_arrived(&cost_of(p, id)->tally, play_answer_topic(m));
             open_request(cost_of(p, id), m, id);
         }
     }

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/mem.h"
 #include "consensus/raft/raft_messages.h"
 #include "consensus/roles/paxos_messages.h"
 #include "tools/cli/trace/beats.h"
@@ -50,30 +51,106 @@ bool play_tally_sent(struct play_tally *t, const struct message *m, bool reads)
         idle = !reads || read_round(m) == 0 || read_round(m) == *round;
         *round = read_round(m);
     }
-    if (m->type == MSG_PAXOS_PREPARE || m->type == MSG_PAXOS_ACCEPT) {
-        from->accepting = m->type == MSG_PAXOS_ACCEPT;
+    if (!idle) {
+        play_tally_asked(t, m);
     }
     *(idle ? &t->idle : &t->messages) += 1;
     return idle;
 }
 
-/* The answers to one request come from different nodes. So the next round trip has ended when a
- * node gives the same kind of answer again. */
-void play_tally_arrived(struct play_tally *t, struct play_way way, uint8_t type)
+/* Round trips. The first answer to a request ends one. In MESSAGE_MAP, each type of answer follows
+ * the type of its request. */
+
+static bool is_answer(uint8_t type)
 {
-    if (type == MSG_PAXOS_NACK) {
-        type = t->nodes[way.to].accepting ? MSG_PAXOS_ACCEPTED : MSG_PAXOS_PROMISE;
+    if (type == MSG_RAFT_VOTE_REPLY || type == MSG_PAXOS_PROMISE || type == MSG_PAXOS_ACCEPTED) {
+        return true;
     }
-    bool answers = type == MSG_RAFT_VOTE_REPLY || type == MSG_PAXOS_PROMISE ||
-                   type == MSG_PAXOS_ACCEPTED || strstr(message_name(type), "_reply") != NULL;
-    if (!answers || type >= MSG_REPLICA_FORWARD) {
+    return type < MSG_REPLICA_FORWARD && strstr(message_name(type), "_reply") != nullptr;
+}
+
+/* Returns a topic with only the range of which a request or an answer speaks. */
+static struct play_topic range_of(const struct message *m)
+{
+    switch (m->type) {
+    case MSG_RAFT_APPEND: {
+        const uint64_t last = m->pos.index + m->entries_count;
+        return (struct play_topic) {.first = u64_min(m->pos.index + 1, last), .last = last};
+    }
+    case MSG_RAFT_APPEND_REPLY:
+        if (m->reject) {
+            return (struct play_topic) {.first = m->pos.index, .last = UINT64_MAX};
+        }
+        return (struct play_topic) {.last = m->last};
+    case MSG_PAXOS_PREPARE:
+    case MSG_PAXOS_PROMISE:
+    case MSG_PAXOS_ACCEPT:
+    case MSG_PAXOS_ACCEPTED:
+    case MSG_PAXOS_NACK:
+        return (struct play_topic) {.first = m->pos.index, .last = u64_max(m->pos.index, m->last)};
+    case MSG_RAFT_HEARTBEAT:
+    case MSG_RAFT_HEARTBEAT_REPLY:
+    case MSG_RAFT_READ_INDEX:
+    case MSG_RAFT_READ_INDEX_REPLY:
+    case MSG_PAXOS_HEARTBEAT:
+    case MSG_PAXOS_HEARTBEAT_REPLY:
+    case MSG_PAXOS_READ:
+    case MSG_PAXOS_READ_REPLY:
+        return (struct play_topic) {.first = m->ctx, .last = m->ctx};
+    default:
+        return (struct play_topic) {};
+    }
+}
+
+static bool concerns(struct play_topic topic, struct play_topic request)
+{
+    bool is_phase = request.type == MSG_PAXOS_PREPARE || request.type == MSG_PAXOS_ACCEPT;
+    bool type_fits = topic.type == MSG_PAXOS_NACK ? is_phase : topic.type == request.type;
+    return type_fits && topic.asker == request.asker && topic.first <= request.last &&
+           request.first <= topic.last;
+}
+
+/* Forgets the open requests that the topic concerns, and returns whether there were any. */
+static bool close_requests(struct play_tally *t, struct play_topic topic)
+{
+    const uint32_t before = t->open_count;
+    t->open_count = 0;
+    for (uint32_t i = 0; i < before; i++) {
+        if (!concerns(topic, t->open[i])) {
+            t->open[t->open_count++] = t->open[i];
+        }
+    }
+    return t->open_count < before;
+}
+
+void play_tally_asked(struct play_tally *t, const struct message *m)
+{
+    if (!is_answer(m->type + 1)) {
         return;
     }
-    uint8_t *answered = &t->nodes[way.to].answered[type];
-    uint8_t bit = (uint8_t) (1u << way.from);
-    if (*answered == 0 || (*answered & bit) != 0) {
-        t->round_trips++;
-        *answered = 0;
+    struct play_topic request = range_of(m);
+    request.asker = m->from;
+    request.type = m->type;
+    (void) close_requests(t, request); /* Copies for other nodes are the same request. */
+    if (t->open_count == PLAY_OPEN_MAX) {
+        (void) close_requests(t, t->open[0]);
     }
-    *answered |= bit;
+    t->open[t->open_count++] = request;
+}
+
+struct play_topic play_answer_topic(const struct message *m)
+{
+    struct play_topic answer = range_of(m);
+    if (is_answer(m->type) || m->type == MSG_PAXOS_NACK) {
+        answer.asker = m->to;
+        answer.type = m->type == MSG_PAXOS_NACK ? m->type : m->type - 1;
+    }
+    return answer;
+}
+
+void play_tally_arrived(struct play_tally *t, struct play_topic answer)
+{
+    if (close_requests(t, answer)) {
+        t->round_trips++;
+    }
 }

@@ -132,6 +132,18 @@ def test_each_hint_leads_to_its_goal():
             page.click("nav button", "Lessons")
 
 
+def test_the_red_box_is_the_goal_and_only_yes_breaks_the_rule():
+    for broken in "yes", "no":
+        with view(f"{PLAYGROUND}#lesson=log-repair&broken={broken}") as page:
+            page.find(".lesson")
+            page.click(*node(2))
+            page.click(*TIME_OUT)
+            page.js("stage.speed = 50;")
+            page.click("#play")
+            page.find(".reached")
+            assert bool(page.all(".alarm p")) == (broken == "yes") and not page.all(".notice:not(:empty)")
+
+
 def test_the_address_keeps_lesson_and_clicks():
     with view(PLAYGROUND + "#lesson=stale-read&broken=yes", DESK) as page:
         page.find(".broken-rule")

@@ -22,7 +22,7 @@ FAULTS = """
         const box = element.getBoundingClientRect();
         const bottoms = [stage.dock.getBoundingClientRect().top];
         for (let up = element.parentElement; up; up = up.parentElement) {
-            if (up.matches('.logs, #panel')) bottoms.push(up.getBoundingClientRect().bottom);
+            if (up.matches('.logs, .calls, #panel')) bottoms.push(up.getBoundingClientRect().bottom);
         }
         if (box.height === 0 || box.top < 0 || box.bottom > Math.min(...bottoms) + 0.5) {
             faults.push(`hidden or cut off: ${element.cloneNode().outerHTML.slice(0, 60)}`);
@@ -73,6 +73,20 @@ def test_each_put_shows_its_own_cost_where_it_can_be_seen():
         )
         assert costs == 2 * ["10 messages, 2 round trips"] + 4 * ["6 messages, 1 round trip"]
         assert page.js("return [...document.querySelectorAll('.calls b')].every(b => b.scrollWidth <= b.clientWidth);")
+
+
+def test_three_puts_at_once_show_their_costs_beside_a_notice_and_add_up():
+    with view(PLAYGROUND + "#lesson=one-prepare", LAPTOP) as page:
+        page.find(".cluster + .cluster")
+        page.js("stage.command('run until leader\\nrun until quiet');")
+        for _ in range(3):
+            page.click("button", "Put")
+        page.find(".notice", "Paused")
+        for height in 768, WINDOW_HEIGHT:
+            assert_fits(page, ".calls li:nth-child(3) .cost", height)
+        assert page.js("return stage.notice.getBoundingClientRect().top >= stage.dock.getBoundingClientRect().top;")
+        page.js("stage.command('run 200ms');")
+        assert [count.text for count in page.all("[data-count=round_trips] dd")] == ["6", "5"]
 
 
 def test_events_rules_and_help_take_the_place_of_the_logs():

@@ -331,6 +331,49 @@ def test_back_undoes_whatever_replaces_the_run():
         assert not page.all(".lesson")
 
 
+def test_back_undoes_a_click_in_the_past():
+    with view(shared(LED + "put 1 a\nrun 50ms\nisolate 3\nput 1 b\nrun 50ms\n")) as page:
+        page.wait("'ready' in document.body.dataset")
+        whole = page.js("stage.seek(5000); return stage.track.wholeScript;")
+        page.click(".caller button", "Get")
+        assert "isolate 3" not in page.js("return stage.track.wholeScript;")
+        page.driver.back()
+        page.wait(f"stage.track.wholeScript === {whole!r} && stage.track.time === 5000")
+
+
+def test_a_run_ends_after_ten_minutes_and_says_so():
+    with view(shared("nodes 1\nrun 599990ms\n")) as page:
+        page.click("#play")
+        page.find(".notice", "A run ends after 10 minutes")
+        page.wait("!stage.playing && stage.frames[0].time === 600e6")
+
+
+def test_the_form_takes_the_words_that_a_script_takes():
+    with view(shared(LED)) as page:
+        page.find("#key").send_keys(".y_z")
+        page.find("#value").send_keys("-val")
+        page.click(".caller button", "Put")
+        assert lines(page)[-1] == "put leader x.y_z 1-val"
+
+
+def test_a_broken_rule_of_another_engine_is_named():
+    for more, is_named in ("", True), ("switch raft\nrun 1s\n", False):
+        with view(shared(f"engine paxos\nbreak raft_vote_twice\n{more}")) as page:
+            page.wait("'ready' in document.body.dataset")
+            assert ("does not run here" in page.js("return stage.notice.textContent;")) == is_named
+
+
+def test_the_events_are_one_stop_for_tab():
+    with view(shared(LED + "put 1 7\nrun 50ms\n")) as page:
+        page.js("arguments[0].focus();", page.find(".logs"))
+        page.press(Keys.TAB)
+        first = page.find(".told:focus")
+        page.press(Keys.ARROW_UP, Keys.ENTER)
+        assert page.find(".told:focus[aria-current]") != first
+        page.press(Keys.ARROW_UP, Keys.TAB)
+        assert not page.all(".story :focus")
+
+
 def test_side_by_side_says_why_it_ignores_the_engine_line():
     with view(shared(LED, engines="paxos raft")) as page:
         page.click(".tools button", "Script")
@@ -400,6 +443,7 @@ def test_the_menu_and_the_get_button_refuse_what_the_form_refuses():
 
 def test_a_wrong_engine_or_rule_is_told_its_cause():
     for script, more, cause in (("engine\n", {}, "like this: engine raft"),
+                                ("set heartbeat 500ms\n", {}, "Line 1: the heartbeat interval"),
                                 ("break raft_vote_twise\n", {}, "try raft_vote_twice"),
                                 ("break raft_other\n", {}, "run: synod-sim break raft_other"),
                                 ("nodes 3\n", {"engines": "paxos raf"}, 'of the URL, "raf" is not an engine'),
@@ -505,6 +549,7 @@ def test_a_violation_stops_time_and_is_shown():
         page.click("#play")
         page.find(".alarm", "R6 is violated")
         page.wait("!stage.playing")
+        page.find(".notice", "to continue")
         page.find(".marks [data-kind=violation]")
         page.click("#back")
         assert page.js("return document.querySelector('.alarm').textContent;") == ""

@@ -74,8 +74,8 @@ class ClientControls {
                 stage.command(this.putLine(this.node.value));
             },
         });
-        const word = {required: true, pattern: '[A-Za-z0-9]+', maxlength: 12, autocapitalize: 'off',
-            title: 'At most 12 letters or digits'};
+        const word = {required: true, pattern: '[\\w.\\-]+', maxlength: 12, autocapitalize: 'off',
+            title: 'At most 12 letters, digits, dots, hyphens or underscores'};
         el(form, 'span.caption', {}, 'Client');
         this.key = el(form, 'input', {...word, id: 'key', 'aria-label': 'Key', value: 'x'});
         form.append('=');

@@ -198,7 +198,7 @@ class Course {
         const {stage} = this;
         const name = stage.param('lesson');
         const lesson = this.lessons.find(one => one.name === name);
-        const broken = stage.param('broken') !== null && 'break' in (lesson ?? {});
+        const broken = stage.param('broken') === 'yes' && 'break' in (lesson ?? {});
         if (!lesson) {
             this.leave();
             this.showSheet(name === null ? null : this.sheets[1]);

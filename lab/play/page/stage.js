@@ -23,6 +23,7 @@ const PACE = {
 
 const REMEMBER_MS = 400; /* browsers limit how often a page may change its address */
 const SKIPS_SHOWN = 5;
+const PLAY_ON = 'Paused. Press ▶\ufe0e to continue.';
 
 const HOW_TO_READ = 'A filled arrow is a request, a hollow one is a reply, and a small grey one ' +
     'is a heartbeat. A pale one will be lost. The arc around a node is its timer. The drum ' +
@@ -30,7 +31,7 @@ const HOW_TO_READ = 'A filled arrow is a request, a hollow one is a reply, and a
     'and its term, and has the colour of that term. A Paxos slot shows its value and its ballot, ' +
     'and has the colour of the value. ≥ marks a promise. Ballot 2.1 is round 2 of node 1. The ' +
     'timeline marks calls ●, faults ✕, repairs ✚ and new leaders ♛. A node that is down shows ' +
-    'what its disk has. Space plays and pauses; ← and → step.';
+    'what its disk has. Space plays and pauses; ← and → step. In the events, ↑ and ↓ move.';
 
 class Stage extends EventTarget {
     constructor() {
@@ -177,7 +178,7 @@ class Stage extends EventTarget {
                 }
                 this.quiet = quiet;
                 this.mount(track);
-                this.say(this.skipWords(track.lines));
+                this.say(`${this.breakWords()} ${this.skipWords(track.lines)}`.trim());
             }
             return load === this.loads;
         } catch (error) {
@@ -256,15 +257,25 @@ class Stage extends EventTarget {
         return [...told.slice(0, SKIPS_SHOWN), ...more].join(' ');
     }
 
+    /* Says so if the script breaks a rule that none of the running engines has. */
+    breakWords() {
+        const engines = [...this.track.engines, ...this.frames.map(frame => frame.engine)];
+        const row = this.track.setup.find(one => !engines.some(engine => suits(one, engine)));
+        return row ? `“${row}” breaks a rule of an engine that does not run here.` : '';
+    }
+
     /* Carries out lines of a script now. In the past, that replaces what came later. */
     command(lines) {
         this.stopsAtEnd = false;
+        if (this.track.place !== null) {
+            this.keepForBack();
+        }
         this.move(() => {
             this.track.branch();
             const before = this.track.lines.length;
             this.track.extend(lines.split('\n').map(row => row.trim()));
             this.say(this.skipWords(this.track.lines.slice(before)) ||
-                     (this.hasMoved ? '' : 'Paused. Press ▶\ufe0e to continue.'));
+                     (this.hasMoved ? '' : PLAY_ON));
         });
         this.remember();
     }
@@ -351,6 +362,10 @@ class Stage extends EventTarget {
     move(change, glide = false) {
         try {
             change();
+            if (this.track.live && this.track.atEnd) {
+                this.say(`A run ends after ${TRACK_MAX_US / 60e6} minutes. Go back, or start a ` +
+                         'new cluster.');
+            }
         } catch (error) {
             this.playing = false;
             this.say(`That did not work: ${reasonOf(error)}.`);
@@ -401,6 +416,7 @@ class Stage extends EventTarget {
                 this.restMs += (track.time - time + 0.5) / pace;
             }
             if (!this.stopsAtEnd && alarms() !== before) {
+                this.say(PLAY_ON);
                 this.pause();
             }
         }

@@ -12,6 +12,31 @@ class Story {
     /* rules: as scripts/check-rules prints them. onPick: the reader has chosen an event. */
     constructor({list, card, newest}, rules, onPick) {
         Object.assign(this, {list, card, newest, rules, onPick});
+        list.addEventListener('focusin', ({target}) => this.setTabStop(target));
+        list.addEventListener('keydown', event => this.onKey(event));
+    }
+
+    /**
+     * The list is one stop for Tab, and the arrow keys move within it.
+     * @param {?Element} stop
+     */
+    setTabStop(stop) {
+        const buttons = [...this.list.querySelectorAll('button')];
+        const chosen = buttons.includes(stop) ? stop : buttons.at(-1);
+        for (const button of buttons) {
+            button.tabIndex = button === chosen ? 0 : -1;
+        }
+    }
+
+    /** @param {KeyboardEvent} event */
+    onKey(event) {
+        const buttons = [...this.list.querySelectorAll('button')];
+        const step = {ArrowUp: -1, ArrowDown: 1}[event.key];
+        const next = step && buttons[buttons.indexOf(event.target) + step];
+        if (next) {
+            event.preventDefault();
+            next.focus();
+        }
     }
 
     draw(events, playing) {
@@ -112,6 +137,7 @@ class Story {
     explain(line) {
         this.list.querySelector('[aria-current]')?.removeAttribute('aria-current');
         line?.element.setAttribute('aria-current', 'true');
+        this.setTabStop(line?.element);
         refill(this.card, line ? [line.event.text, line.rule.says] : null, card => {
             if (!line) {
                 el(card, 'p.note', {}, 'When an event involves a rule of the protocol, the rule ' +

@@ -16,7 +16,7 @@
  */
 const STORY_MAX = 200; /* events */
 const STEP_MAX_US = 1e6; /* a step gives up if nothing happens for so long */
-const TRACK_MAX_US = 300e6; /* going back replays all, and must stay quick */
+const TRACK_MAX_US = 600e6; /* as PLAY_TIME_MAX_US */
 const TRACK_LINES_MAX = 2000;
 const SETUP_LINE = /^(engine|nodes|seed|break|set)(\s|#|$)/;
 
@@ -41,7 +41,10 @@ class LiveTrack {
         track.live = true;
         track.setup = rows.slice(0, count);
         /* Only a command shows whether the settings fit together. */
-        await Session.open([...track.setup, 'run 0ms'].join('\n'));
+        await Session.open([...track.setup, 'run 0ms'].join('\n')).catch(error => {
+            const last = rows.findLastIndex(row => row) + 1;
+            throw error.line > last ? new ScriptError(last, reasonOf(error)) : error;
+        });
         for (const engine of engines) {
             await Session.open(`engine ${engine}`).catch(error => {
                 throw new Error(`In “engines” of the URL, ${reasonOf(error)}`);

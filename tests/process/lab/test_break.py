@@ -28,6 +28,7 @@ def test_frames_prints_json_or_words_and_names_a_wrong_line():
     assert [frame["calls"][0]["state"] for frame in frames] == ["waiting", "ok"], frames
     expect(sim("frames", script, "--text"), GREEN, r'(?s)Node 2 proposes x=7 .*Node 2 acknowledges "put x=7"')
     expect(sim("frames", write("b.play", "run 1s\nkrash 1\n")), USAGE, err=r"b.play:2: .* try crash")
+    expect(sim("frames", write("c.play", "set heartbeat 500ms\n")), USAGE, err=r"c.play:1: .* set election 3000ms")
 
 
 @pytest.mark.parametrize("engine", ["paxos", "multipaxos"])

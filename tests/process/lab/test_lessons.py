@@ -95,6 +95,9 @@ def test_the_page_names_the_harm_that_the_alarm_shows():
         harm = frame_after(start + step["before"], step["script"], None)["harm"]
         assert listed[lesson["name"]] == words[harm["kind"]] if harm else listed[lesson["name"]] not in words.values(), \
             (lesson["name"], harm)
+        if harm:  # The page pauses at the alarm, so that has to be the goal.
+            goal = lesson["goal"].get("broken", lesson["goal"])
+            assert goal["conditions"] == [f"harm kind={harm['kind']}"], lesson["name"]
 
 
 def test_a_wrong_file_is_refused_with_its_line():
