@@ -111,7 +111,7 @@ def test_synod_takes_the_place_of_etcd():
 def test_the_move_in_place_shows_a_write_after_the_snapshot():
     with console() as run:
         move_in_place(run, "you$ etcdctl --endpoints $OLD put late 3\n")
-        run(COMPARE.replace("echo same\nsame\n", "echo same || echo differs\n... late ... differs\n"))
+        run(COMPARE.replace("echo same\nsame\n", "echo same || echo differs\n1,2d0\n< late\n< 3\ndiffers\n"))
 
 
 def test_keys_leases_and_users_move_to_synod_and_back():
