@@ -16,7 +16,7 @@ DOC_EXTRAS = cluster-configs/nodes-*.yaml cluster-configs/synod-alerts.yaml clus
 # A program from a conda environment loads its libraries from there, where other accounts and the unit cannot read them.
 # Under sudo, only the built program still tells that.
 CONDA_BUILD ?= $(wildcard $(addsuffix ../conda-meta,$(dir $(filter /%, \
-  $(shell command -v $(firstword $(CC)); ldd $(BIN)/synod 2>/dev/null)))))
+  $(shell command -v $(firstword $(CC)); ldd $(BIN)/synod 2>/dev/null | grep libuv)))))
 SYSTEM_WIDE = $(if $(wildcard $(PREFIX)/conda-meta),,$(filter // /usr/% /opt/%,$(abspath $(PREFIX)/)/))
 ifneq ($(and $(filter deb rpm $(if $(SYSTEM_WIDE),install),$(MAKECMDGOALS)),$(CONDA_BUILD)),)
 $(error a build in a conda environment runs only with that environment. For packages or a system-wide install, \

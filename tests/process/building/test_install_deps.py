@@ -206,6 +206,12 @@ def test_a_conda_build_is_refused_at_once_for_all_but_its_user(tmp_path, program
         assert ("scripts/install-toolchain (see" in done.stderr) == (words not in allowed), (words, done)
 
 
+def test_a_compiler_from_conda_forge_with_the_libraries_of_the_system_may_build_packages(tmp_path):
+    (tmp_path / "conda-meta").mkdir()
+    add_program(tmp_path / "bin/ldd", f"echo 'libgcc_s.so.1 => {tmp_path}/bin/libgcc_s.so.1'")
+    assert "conda environment" not in make_with(tmp_path, "--question", "MAKE=false", "deb").stderr
+
+
 def test_clang_has_a_minimum_of_its_own():
     output = refusal(install_deps("apt-get", programs={"cc": '[ "$1" = --version ] && echo clang || echo 17'}))
     assert "cc is 17, and Synod needs 22 or later" in output, output
