@@ -46,7 +46,8 @@ struct tls_texts {
 };
 
 /* Reads the files. Blocks. The caller releases `t`, also after a failure.
- * Errors, with a line in `error`: ERR_INVALID (a file cannot be read, or has more than 1 MiB). */
+ * Errors, with a line in `error`: ERR_INVALID (a file cannot be read, or has more than 1 MiB; a
+ * revocation list may have 16 MiB). */
 int tls_texts_read(struct tls_texts *t, const struct tls_files *files, struct buf *error) MUST_USE;
 void tls_texts_release(struct tls_texts *t);
 

@@ -40,15 +40,18 @@ void tls_attach(struct tls *s, struct ssl_ctx_st *context, bool accepted, struct
 void tls_on_message(int writing, int version, int type, const void *data, size_t size,
                     struct ssl_st *ssl, void *ctx);
 
-/* ---- tls_access.c */
+/* ---- tls_revocations.c */
 
-/* Adds the revocation lists in the text of a file. Errors, with a line in `error`: ERR_INVALID. */
+/* Adds the revocation lists in the text of a file to a store that has none yet. Errors, with a line
+ * in `error`: ERR_INVALID. */
 int tls_revocations_add(struct x509_store_st *store, const char *path, const struct buf *text,
                         struct buf *error) MUST_USE;
 
 /* Returns a certificate of `shown` that one of the store's lists revokes, or NULL. */
 struct x509_st *tls_first_revoked(struct x509_store_st *store,
                                   const struct stack_st_X509 *shown);
+
+/* ---- tls_access.c */
 
 /* Whether the certificate is for one of these hosts, or has one of these common names. The lists
  * have commas, and one that is NULL or empty accepts any certificate. */

@@ -3,12 +3,13 @@
 import http.client
 import select
 import signal
+import ssl
 from pathlib import Path
 
 import pytest
 
 from certificates import CA, LEAF, client_context, gets_in, issue_all, openssl, revoke
-from synod_cluster import PATIENCE, Cluster, wait_for
+from synod_cluster import LOCAL, PATIENCE, Cluster, wait_for
 
 pytestmark = pytest.mark.needs("openssl")
 
@@ -112,6 +113,51 @@ def test_a_first_list_reloads_but_stays_until_a_restart(from_flag):
         c[1].says('tls.crl from crl.pem to "" needs a restart')
         c[1].says('tls.peer_crl from "" to a needs a restart')
         assert gets_in(folder, c[1].endpoint, "kept") and not gets_in(folder, c[1].endpoint, "lost")
+
+
+def der(first, *parts):
+    contents = b"".join(parts)
+    return bytes([first, 0x84, *len(contents).to_bytes(4)] if len(contents) > 127 else [first, len(contents)]) + contents
+
+
+def list_of(serials, padding=0):
+    """Gives a revocation list in DER, whose signature has `padding` bytes."""
+    date, algorithm = der(0x17, b"260101000000Z"), der(0x30, bytes.fromhex("06082a8648ce3d040302"))
+    entries = (der(0x30, der(2, n.to_bytes(n.bit_length() // 8 + 1, signed=True)), date) for n in serials)
+    body = der(0x30, algorithm, der(0x30), date, der(0x30, *entries))
+    return der(0x30, body, algorithm, der(3, bytes(1 + padding)))
+
+
+def pem(data):
+    return ssl.DER_cert_to_PEM_cert(data).replace("CERTIFICATE", "X509 CRL").encode()
+
+
+def serial_of(folder, name):
+    openssl(folder, f"x509 -in {name}.crt -noout -serial -out serial")
+    return int((folder / "serial").read_text().removeprefix("serial="), 16)
+
+
+def test_a_list_may_have_16_mib_and_a_broken_one_is_refused():
+    with Cluster(nodes=1, sections={"tls": {"cert": "n1.crt", "key": "n1.key", "ca": "ca.crt", "crl": "crl"}}) as c:
+        folder = prepare(c)
+        lost, kept = serial_of(folder, "lost"), serial_of(folder, "kept")
+        serials = [*range(kept - 20_000, kept), -kept, lost, *range(kept + 1, kept + 20_000)]
+        short, other = list_of([lost]), list_of([1])
+        full = list_of(serials, (16 << 20) - len(list_of(serials, 200)) + 200)
+        for text in full, pem(list_of(serials)), other + short, pem(other) + b"# and\n" + pem(short):
+            (folder / "crl").write_bytes(text)
+            c[1].start()
+            wait_for(lambda: gets_in(folder, c[1].endpoint, "kept"), "the node")
+            assert not gets_in(folder, c[1].endpoint, "lost")
+            c.stop()
+        certificate = ssl.PEM_cert_to_DER_cert((folder / "ca.crt").read_text())
+        hidden = short.replace(b"Z\x30", b"Z\x31", 1)  # The entries have a wrong tag.
+        broken = short[:-1], other + short[:-1], pem(other) + pem(short)[:-30], pem(short[:-1]), certificate, hidden
+        causes = dict.fromkeys(broken, "not a complete revocation list") | {full + b"\0": "the limit of 16 MiB"}
+        for text, cause in causes.items():
+            (folder / "crl").write_bytes(text)
+            c[1].start()
+            assert c[1].wait() == LOCAL and cause in c[1].log().splitlines()[-1]
 
 
 def test_a_revoked_peer_is_disconnected_until_it_has_a_new_certificate():
