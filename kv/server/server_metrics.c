@@ -210,7 +210,8 @@ static void write_process(struct server *s, struct buf *out)
 void server_metrics(void *ctx, struct buf *out)
 {
     struct server *s = ctx;
-    write_syncs(out, "etcd_disk_wal_fsync_duration_seconds", "Latency of synced writes to the log.",
+    write_syncs(out, "etcd_disk_wal_fsync_duration_seconds",
+                "Latency of writes to the log, including both the write and its sync.",
                 &s->disk.log_syncs);
     write_syncs(out, "etcd_disk_backend_commit_duration_seconds",
                 "Latency of synced writes to the state.", &s->disk.state_syncs);

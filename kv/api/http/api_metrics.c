@@ -12,6 +12,9 @@
 #include "kv/watch/watch.h"
 #include "net/metrics.h"
 
+/* The state machine keeps some counters, so they begin at 0 whenever it is loaded. */
+#define SINCE_LOAD " since the node started or installed a snapshot."
+
 static void write_consensus(const struct api *a, const struct replica_status *s, struct buf *out)
 {
     const struct consensus_status *c = &s->consensus;
@@ -25,7 +28,8 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
         saturated += s->peers[i].saturated;
     }
     const struct metric metrics[] = {
-        {"etcd_server_has_leader", GAUGE, "1 when this node is in touch with a working cluster.",
+        {"etcd_server_has_leader", GAUGE,
+         "1 when this node is in touch with a working cluster. Basic Paxos needs no leader.",
          api_serving(a)},
         {"synod_format", GAUGE, "The format that the cluster runs.", s->format},
         {"synod_format_max", GAUGE, "The newest format that this program supports.", FORMAT_NEWEST},
@@ -45,10 +49,10 @@ static void write_consensus(const struct api *a, const struct replica_status *s,
          s->stuck_us != 0},
         {"synod_saturated_links", GAUGE,
          "Peers that cannot keep up with what this node sends them.", saturated},
-        {"etcd_server_proposals_committed_total", GAUGE, "Index of the last entry committed.",
-         c->commit},
-        {"etcd_server_proposals_applied_total", GAUGE, "Index of the last entry applied.",
-         s->applied},
+        {"etcd_server_proposals_committed_total", GAUGE,
+         "Index of the last entry committed. An entry holds a batch of writes.", c->commit},
+        {"etcd_server_proposals_applied_total", GAUGE,
+         "Index of the last entry applied. An entry holds a batch of writes.", s->applied},
         {"etcd_server_proposals_pending", GAUGE, "Client writes waiting to be applied.",
          s->writes_pending},
         {"etcd_server_proposals_failed_total", COUNTER,
@@ -93,15 +97,17 @@ static void write_state(const struct api_figures *f, const struct replica_status
         {"etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE,
          "Size of the rows of the state that are not garbage.", s->size_in_use},
         {"etcd_debugging_mvcc_keys_total", GAUGE, "Keys.", s->keys},
-        {"etcd_mvcc_put_total", COUNTER, "Puts applied.", s->counts.puts},
-        {"etcd_mvcc_delete_total", COUNTER, "Deletes applied, of a key or a range.",
+        {"etcd_mvcc_put_total", COUNTER, "Puts applied" SINCE_LOAD, s->counts.puts},
+        {"etcd_mvcc_delete_total", COUNTER, "Deletes of a key or a range applied" SINCE_LOAD,
          s->counts.deletes},
         {"synod_leases", GAUGE, "Leases.", s->leases},
-        {"etcd_debugging_lease_granted_total", COUNTER, "Leases granted.", s->counts.granted},
-        {"etcd_debugging_lease_renewed_total", COUNTER, "Leases renewed.", s->counts.renewed},
-        {"etcd_debugging_lease_revoked_total", COUNTER, "Leases revoked or expired.",
+        {"etcd_debugging_lease_granted_total", COUNTER, "Leases granted" SINCE_LOAD,
+         s->counts.granted},
+        {"etcd_debugging_lease_renewed_total", COUNTER, "Leases renewed" SINCE_LOAD,
+         s->counts.renewed},
+        {"etcd_debugging_lease_revoked_total", COUNTER, "Leases revoked or expired" SINCE_LOAD,
          s->counts.revoked},
-        {"etcd_debugging_server_lease_expired_total", COUNTER, "Leases expired.",
+        {"etcd_debugging_server_lease_expired_total", COUNTER, "Leases expired" SINCE_LOAD,
          s->counts.expired},
         {"etcd_debugging_mvcc_current_revision", GAUGE, "Revision of the store.",
          (uint64_t) s->revision},
@@ -123,9 +129,9 @@ static void write_state(const struct api_figures *f, const struct replica_status
 
 static void write_space(const struct replica_status *s, uint32_t conditions, struct buf *out)
 {
-    const struct metric quota = {"etcd_server_quota_backend_bytes", GAUGE,
-                                 "limits.quota_bytes, which applies to the size in use.",
-                                 s->space.quota};
+    const struct metric quota = {
+        "etcd_server_quota_backend_bytes", GAUGE,
+        "limits.quota_bytes, which limits the size in use, not that of the files.", s->space.quota};
     const struct metric metrics[] = {
         {"etcd_disk_defrag_inflight", GAUGE, "1 during a defragmentation.", s->defragmenting},
         {"synod_disk_hangs", GAUGE,
@@ -281,7 +287,8 @@ static void write_methods(const struct api *a, struct buf *out)
         }
     }
     name = "grpc_server_handling_seconds";
-    metric_head(out, name, HISTOGRAM, "Latency of calls that do not wait for other clients.");
+    metric_head(out, name, HISTOGRAM,
+                "Latency of calls that, unlike watches and locks, do not wait for other clients.");
     for (const struct api_tally *t = a->tallies; t < end; t++) {
         /* Clients decide how long a watch lasts or a lock waits. That must raise no alert. */
         if (t->started > 0 && (t->method->stream == NULL || t->method->stream->finite)) {
