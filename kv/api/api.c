@@ -168,6 +168,7 @@ void api_work(struct api *a)
         replica_mark_planned(a->replica, MARK_MEMORY_UPLOAD_WAITS);
     }
     api_large_wake(a);
+    api_hash_next(a);
     if (a->streams.count > 0) {
         api_streams_tick(a, api_unhealthy(a) == NULL);
         api_renew(a);

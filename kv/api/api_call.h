@@ -315,6 +315,9 @@ struct Api__ConfigurationResponse *api_configuration_known(struct api_call *call
 /* Gives the replica as many waiting keep-alives as there is room for. */
 void api_renew(struct api *a);
 
+/* Starts to hash the next password that waits, if that is possible now. */
+void api_hash_next(struct api *a);
+
 /* Borrows a reply whose call has ended. If it has put a lock waiter's key, deletes that key. */
 void api_lock_abandoned(struct api *a, const struct replica_reply *reply);
 

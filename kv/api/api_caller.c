@@ -57,11 +57,13 @@ static bool token_is_fresh(const struct api *a, const uint8_t *token)
 /* Whether it is ours and has not run out. The state knows whether its login has ended. */
 static bool token_is_good(struct api *a, const uint8_t *token)
 {
-    /* An import from etcd derives the key from rows that others may know. So even a signed token
-     * must be one that a login could have made. That also rules out CALLER_NODE. */
+    /* An import from etcd derives the key from rows that others may know, and older releases did
+     * not mark it. So even a signed token must be one that a login could have made. That also rules
+     * out CALLER_NODE. */
     const struct state *s = replica_state(a->replica);
     const uint64_t login = enc_get_u64(token + LOGIN_AT);
-    if (login == 0 || !auth_user_has_password(s, enc_get_u64(token))) {
+    if (auth_key_is_weak(s, false) || login == 0 ||
+        !auth_user_has_password(s, enc_get_u64(token))) {
         return false;
     }
     if (token_cache_renew(&a->tokens, a->options.token_ttl_us, token, a->node.clock_us)) {

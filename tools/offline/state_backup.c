@@ -14,6 +14,8 @@
 #include "kv/disk/store_kind.h"
 #include "tools/offline/snapshot_file.h"
 #include "tools/offline/survivor_files.h"
+#include "kv/state/auth/auth.h"
+#include "kv/state/request.h"
 #include "kv/state/rows.h"
 #include "kv/state/session/session.h"
 
@@ -138,6 +140,10 @@ static int copy_rows(struct backup *b)
     }
     if (err == OK) {
         err = state_restore_done(machine);
+    }
+    if (err == OK && auth_key_is_weak(machine, false)) { /* Nobody logs in until it is replaced. */
+        b->file.cluster_format =
+            u64_max(b->file.cluster_format, request_format(TAG_AUTH_REPLACE_KEY));
     }
     state_free(machine);
     store_iter_free(it);

@@ -83,17 +83,20 @@ static void turn_away(struct api_call *call)
 }
 
 /* A login without a user is hashed like any other, so its time does not tell which names exist. */
-static void hash_next(struct api *a)
+void api_hash_next(struct api *a)
 {
     struct password_queue *queue = &api_services(a)->passwords;
     struct list expired;
-    if (queue->job != NULL) {
+    if (queue->job != NULL || list_empty(&queue->waiting)) {
         return;
     }
     list_init(&expired);
     password_queue_take_expired(queue, api_node(a)->clock_us, &expired);
     for (struct list_node *node; (node = list_pop_front(&expired)) != NULL;) {
         turn_away(list_entry(node, struct api_call, node));
+    }
+    if (auth_key_is_weak(replica_state(api_replica(a)), false)) {
+        return; /* Logins wait until the cluster has replaced the key, which takes a moment. */
     }
     struct api_call *call = password_queue_begin_job(queue, api_node(a)->clock_us);
     if (call == NULL) {
@@ -126,7 +129,7 @@ static int hash_later(struct api_call *call, const void *request)
     if (excess != NULL) {
         turn_away(excess);
     }
-    hash_next(a);
+    api_hash_next(a);
     return OK;
 }
 
@@ -177,7 +180,7 @@ void api_password_done(struct api *a)
         api_fail(call, err);
     }
     password_queue_end_job(queue, api_node(a)->clock_us);
-    hash_next(a);
+    api_hash_next(a);
 }
 
 /* ---- Methods */

@@ -23,9 +23,10 @@ uint64_t auth_changes(const struct state *s);
 /* AUTH_KEY_SIZE bytes that sign tokens; empty while auth is off. Valid until the next command. */
 struct bytes auth_key(const struct state *s);
 
-/* Whether the key may be one that a restore has derived from a snapshot of etcd without passwords,
- * as everybody can who knows the data. Since format 6, a restore marks such a key. With `unmarked`,
- * this also finds older ones, and a few random keys that look the same. */
+/* Whether the key may be one that a restore has derived from a snapshot of etcd, as everybody can
+ * who knows the file. A restore marks such a key, which then signs no token. With `unmarked`, this
+ * also finds those from before format 6 whose snapshot had no passwords, and a few random keys that
+ * look the same. */
 bool auth_key_is_weak(const struct state *s, bool unmarked);
 
 /* Returns the payload of a TAG_AUTH_REPLACE_KEY, which ends all logins if the key is still weak. */

@@ -155,7 +155,6 @@ int etcd_auth_import_user(struct etcd_auth_import *import, struct bytes name, st
     struct fact f = {.kind = FACT_USER, .name = name, .number = ++import->users};
     f.since = f.number;
     f.hash = options[OPTION_NO_PASSWORD].number != 0 ? bytes_str("") : user[USER_HASH].bytes;
-    import->has_password = import->has_password || !bytes_empty(f.hash);
     int err = add_fact(import, &f);
     struct reader in;
     struct etcd_field field;
@@ -217,7 +216,7 @@ int etcd_auth_import_finish(struct etcd_auth_import *import, const uint8_t token
      * `changes`, so it must not be below the number of an imported one. */
     t->changes = u64_max(u64_min(import->revision, CHANGES_MAX), import->users + 1);
     t->enables = 1;
-    t->since = t->enabled && !import->has_password ? 0 : t->changes; /* See auth_key_is_weak. */
+    t->since = t->enabled ? 0 : t->changes; /* See auth_key_is_weak. */
     memcpy(t->key, token_key, AUTH_KEY_SIZE);
     auth_settle(t);
     auth_rows(import->state, rows, meta);

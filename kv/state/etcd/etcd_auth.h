@@ -29,8 +29,7 @@ struct etcd_auth_import {
     uint64_t size;       /* a lower bound on the size of the row */
     uint64_t users;
     uint64_t roles;
-    bool has_password; /* Some user has one. */
-    uint64_t dropped;  /* permissions without a valid range, which allow nothing in etcd */
+    uint64_t dropped; /* permissions without a valid range, which allow nothing in etcd */
 };
 
 void etcd_auth_import_init(struct etcd_auth_import *import);

@@ -49,6 +49,29 @@ def test_a_save_keeps_a_sound_backup_with_a_higher_revision(layout, tmp_path):
         said(save_as(c, layout), LOCAL, "may be a later backup", "supports formats up to", "move that file away")
 
 
+def test_the_token_key_from_a_file_with_passwords_is_replaced_before_the_first_login():
+    def key(node):
+        rows = synod("dump", "state", "--secrets", "--data-dir", node.data_dir).stdout.splitlines()
+        return next(row["token_key"] for row in map(json.loads, rows) if row["type"] == "auth")
+
+    with Cluster(nodes=1) as c, Cluster(nodes=3) as new:
+        c.start()
+        for words in "user add root:secret", "auth enable":
+            assert synod(*words.split(), "--endpoints", c[1].endpoint).returncode == OK
+        file = Path(c.dir, "file.db")
+        login = "--user=root:secret", "--timeout=1m"
+        assert synod("snapshot", "save", "--format=etcd", file, "--endpoints", c[1].endpoint, *login).returncode == OK
+        for n in new.nodes.values():
+            place = "--config", new.config_path, "--node", n.name, "--data-dir", n.data_dir
+            assert synod("snapshot", "restore", file, *place).returncode == OK
+        derived = key(new[1])
+        new.start(ready=False)
+        new[1].says("serving clients")
+        assert b"replace the token key" in synod("log", "--endpoints", new[1].endpoint, *login).stdout
+        new.stop()
+        assert key(new[1]) != derived
+
+
 def test_a_key_whose_lease_is_missing_is_detached_and_reported():
     with Cluster(nodes=1) as c, Cluster(nodes=1) as new:
         c.start()

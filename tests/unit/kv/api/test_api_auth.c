@@ -5,6 +5,7 @@
 
 #include "kv/api/api_internal.h"
 #include "tools/client/client.h"
+#include "kv/state/auth/auth_internal.h"
 #include "kv/watch/watch.h"
 #include "proto/election.pb-c.h"
 #include "proto/health.pb-c.h"
@@ -204,6 +205,18 @@ TEST(test_api_auth_disable_ends_every_stream_of_another_account_but_its_probe)
     for (size_t i = 0; i < ARRAY_SIZE(streams); i++) {
         assert_int_equal(calls[i]->status, streams[i].status);
     }
+}
+
+TEST(test_api_auth_a_marked_key_signs_no_token_and_logins_wait_for_the_next)
+{
+    replica_state(node.replica)->auth->since = 0; /* A restore from etcd leaves this mark. */
+    assert_int_equal(get(alice), GRPC_UNAUTHENTICATED);
+    struct front_call *login = authenticate("alice", "pw");
+    assert_int_equal(login->status, FRONT_OPEN);
+    replica_state(node.replica)->auth->since = auth_changes(replica_state(node.replica));
+    (void) front_turn(); /* This turn starts the hash. */
+    front_settle();
+    assert_int_equal(get(token_of(login)), GRPC_OK);
 }
 
 TEST(test_api_auth_only_the_right_password_logs_in)
