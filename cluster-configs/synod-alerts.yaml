@@ -88,6 +88,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a certificate that expires within two weeks"
           runbook: docs/guide/tls.md#renewing
+      - alert: SynodReloadFailed
+        expr: synod_config_reload_failed > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused its configuration file, and keeps its old settings"
+          runbook: docs/guide/service.md#reloading
       - alert: SynodCertificateRefused
         expr: synod_tls_files_refused > 0
         for: 10m

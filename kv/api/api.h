@@ -58,6 +58,8 @@ struct api_figures {
     uint32_t sessions_max;
     bool exposed; /* other machines need no certificate at some client address */
     bool needs_users; /* the node was allowed to start only because users are on */
+    bool reload_failed;
+    bool tls_files_refused;
     int64_t certificate_expiry_s; /* since 1970; 0: no TLS */
     int64_t ca_expiry_s;
     int64_t peer_certificate_expiry_s;

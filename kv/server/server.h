@@ -22,6 +22,10 @@
 /* The file in a data directory that a node has made while it waited for the order to begin. */
 #define SERVER_NEEDS_INIT "needs-init"
 
+/* A node answers a SIGHUP that came by sigqueue with SIGURG, which harms no process. It does so
+ * when it has taken or refused its configuration file and its TLS files. This is that value. */
+enum server_reload_answer : int { SERVER_RELOAD_TAKEN, SERVER_RELOAD_REFUSED };
+
 /* What SIGHUP does. The caller of server_run blocks that signal before it starts any thread. */
 struct server_reload_options {
     const char *path; /* of the file; NULL: there is none */

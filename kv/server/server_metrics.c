@@ -200,6 +200,9 @@ static void write_process(struct server *s, struct buf *out)
         {"process_max_fds", GAUGE, "Maximum number of open files and sockets.", files.rlim_cur},
         {"process_start_time_seconds", GAUGE,
          "Start time of the process, in seconds since the Unix epoch.", s->process->started_s},
+        {"synod_config_reload_failed", GAUGE,
+         "1 from a reload whose configuration file was refused until one succeeds.",
+         s->process->reload_failed},
     };
 
     metrics_write(out, metrics, ARRAY_SIZE(metrics));
@@ -240,6 +243,9 @@ void server_figures(void *ctx, struct api_figures *ret_figures)
         .ca_expiry_s = server_tls_ca_expiry_s(s->process->tls),
         .peer_certificate_expiry_s = server_tls_expiry_s(s->process->peer_tls),
         .peer_ca_expiry_s = server_tls_ca_expiry_s(s->process->peer_tls),
+        .reload_failed = s->process->reload_failed,
+        .tls_files_refused = server_tls_state(s->process->tls).refused ||
+                             server_tls_state(s->process->peer_tls).refused,
         .log_syncs = s->disk.log_syncs,
         .log_sync_bounds = &disk_sync_bounds,
     };

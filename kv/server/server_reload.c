@@ -37,6 +37,8 @@ struct server_reload {
     int fd;
     struct reading *reading; /* the last one; NULL: none yet */
     uint64_t began_ms;
+    bool settling; /* The configuration file is done, and the TLS files may not be. */
+    pid_t asker;   /* who waits for the answer (server.h); 0: nobody */
 };
 
 static void let_go(struct reading *r)
@@ -64,19 +66,22 @@ static void refuse(struct server *s, struct bytes why)
                (const char *) why.data);
 }
 
+static void answer(const struct server_reload *h, bool refused)
+{
+    const union sigval value = {.sival_int = refused ? SERVER_RELOAD_REFUSED : SERVER_RELOAD_TAKEN};
+    if (h->asker > 0) {
+        (void) sigqueue(h->asker, SIGURG, value); /* The asker has a timeout. */
+    }
+}
+
 static void on_signal(uv_poll_t *poll, int status, int events);
 
-static void on_look(uv_timer_t *timer)
+static void take_file(struct server *s)
 {
-    struct server *s = timer->data;
     struct server_reload *h = s->process->reload;
     const struct server_reload_options *o = &s->options->reload;
     struct reading *r = h->reading;
-    bool done = r->alone;
-    if (!done && uv_now(s->loop) - h->began_ms < PATIENCE_MS) {
-        return;
-    }
-    if (!done) {
+    if (!r->alone) {
         refuse(s, bytes_str("reading the configuration file takes too long; check its disk"));
     } else if (r->err != OK || o->take(o->ctx, buf_bytes(&r->text), &r->error) != OK) {
         refuse(s, buf_bytes(&r->error));
@@ -84,6 +89,27 @@ static void on_look(uv_timer_t *timer)
         s->process->reload_failed = false;
         server_take_options(s);
     }
+}
+
+static void on_look(uv_timer_t *timer)
+{
+    struct server *s = timer->data;
+    struct server_reload *h = s->process->reload;
+    const bool late = uv_now(s->loop) - h->began_ms >= PATIENCE_MS;
+    if (!h->settling && (h->reading->alone || late)) {
+        take_file(s);
+        h->settling = true;
+    }
+    const struct server_tls_state clients = server_tls_state(s->process->tls);
+    const struct server_tls_state peers = server_tls_state(s->process->peer_tls);
+    const bool pending = clients.pending || peers.pending;
+    if (!h->settling || (pending && !late)) {
+        return;
+    }
+    if (!pending || s->process->reload_failed) {
+        answer(h, s->process->reload_failed || clients.refused || peers.refused);
+    }
+    h->settling = false;
     s->process->reloading = false;
     server_notify(s);
     ERR_IGNORE(uv_timer_stop(timer)); /* these two cannot fail */
@@ -102,13 +128,16 @@ static void on_signal(uv_poll_t *poll, int status, int events)
     if (read(h->fd, &info, sizeof info) <= 0) {
         return;
     }
+    h->asker = info.ssi_code == SI_QUEUE ? (pid_t) info.ssi_pid : 0;
     if (o->path == NULL) {
         DIAG_INFO("reload: this node has no --config to read; certificates reload without a "
                   "signal");
+        answer(h, false);
         return;
     }
     if (h->reading != NULL && !h->reading->alone) {
         refuse(s, bytes_str("the previous read of the configuration file has not finished yet"));
+        answer(h, true);
         return;
     }
     let_go(h->reading);
@@ -119,6 +148,7 @@ static void on_signal(uv_poll_t *poll, int status, int events)
     if (pthread_create(&thread, NULL, read_file, r) != 0) {
         r->alone = true;
         refuse(s, bytes_str("cannot start a thread; raise the thread limit (ulimit -u)"));
+        answer(h, true);
         return;
     }
     (void) pthread_detach(thread); /* never fails for a new thread */

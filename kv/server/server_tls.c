@@ -37,13 +37,14 @@ struct server_tls {
     bool for_peers;
     pthread_t thread;
 
-    uv_mutex_t mutex; /* of the next eight */
+    uv_mutex_t mutex; /* of the next nine */
     uv_cond_t wake;
     struct tls_files moved; /* the thread makes them its `files` */
     struct tls_context *context;
     uint64_t reloads;
     bool renewed; /* the context is newer than `proof` */
     bool refused; /* the files are of no use */
+    bool pending; /* the files of the last move are neither in use nor refused yet */
     bool reading;
     bool stopping;
 
@@ -234,6 +235,10 @@ static void *follow(void *arg)
         }
         if (!left) {
             warn_of_dates(t, &error);
+            uv_mutex_lock(&t->mutex);
+            const bool judged = hash == t->seen || hash == t->used;
+            t->pending = t->pending && (t->moved.cert != NULL || !judged);
+            uv_mutex_unlock(&t->mutex);
         }
         t->seen = hash;
         t->blamed = hash == t->used ? 0 : t->blamed;
@@ -315,8 +320,17 @@ void server_tls_move(struct server_tls *t, const struct tls_files *files)
     if (files->cert != NULL) {
         uv_mutex_lock(&t->mutex);
         files_replace(&t->moved, files_copy(files));
+        t->pending = true;
         uv_mutex_unlock(&t->mutex);
     }
+}
+
+struct server_tls_state server_tls_state(struct server_tls *t)
+{
+    uv_mutex_lock(&t->mutex);
+    const struct server_tls_state state = {.pending = t->pending, .refused = t->refused};
+    uv_mutex_unlock(&t->mutex);
+    return state;
 }
 
 /* ---- Clients */

@@ -37,6 +37,13 @@ void server_tls_free(struct server_tls *t); /* NULL legal */
  * except for `crl`. The node keeps the old certificate until the new files are of use. */
 void server_tls_move(struct server_tls *t, const struct tls_files *files);
 
+struct server_tls_state {
+    bool pending; /* The files of the last server_tls_move have not been judged yet. */
+    bool refused; /* The files are unusable, and the node serves with earlier ones. */
+};
+
+struct server_tls_state server_tls_state(struct server_tls *t);
+
 /* For a new connection, with the newest files. NULL without TLS. */
 struct tls_channel *server_tls_accept(struct server_tls *t);
 

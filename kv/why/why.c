@@ -730,6 +730,16 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
                      "open to the network, where anybody can read and change all keys; require "
                      "certificates ('synod help cert'), or run 'synod auth enable'");
     }
+    if (view->known->reload_failed) {
+        findings_add(list, FINDING_PROBLEM, who,
+                     "the last reload failed, so the node keeps its old settings; correct what its "
+                     "log names, and reload again");
+    }
+    if (view->known->tls_files_refused) {
+        findings_add(list, FINDING_PROBLEM, who,
+                     "the node refuses its TLS files, and keeps its old certificates and "
+                     "revocations; correct what its log names");
+    }
     why_load(list, who, view->known->load);
     why_certificates(list, who, view->known->expiry, (int64_t) (view->known->wall_us / SECOND_US));
     if (in->quorum.serves && !cut_off && own != NULL && !own->ready &&

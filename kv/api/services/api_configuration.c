@@ -88,6 +88,8 @@ static void add_local(struct api *a, const struct replica_status *status, bool d
     }
     response->open = figures.exposed && !auth_enabled(replica_state(api_replica(a))) &&
                      !replica_lacks_auth(api_replica(a)) && !replica_may_lack_auth(api_replica(a));
+    response->reload_failed = figures.reload_failed;
+    response->tls_files_refused = figures.tls_files_refused;
     response->contested = status->refusing;
     response->election_us = status->election_us;
     response->phase = (Api__ConfigurationResponse__Phase) replica_phase(api_replica(a));

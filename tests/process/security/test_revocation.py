@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from certificates import CA, LEAF, client_context, gets_in, issue_all, openssl, revoke
-from synod_cluster import LOCAL, PATIENCE, Cluster, wait_for
+from synod_cluster import LOCAL, OK, PATIENCE, Cluster, synod, wait_for
 
 pytestmark = pytest.mark.needs("openssl")
 
@@ -115,9 +115,48 @@ def test_a_first_list_reloads_but_stays_until_a_restart(from_flag):
         assert gets_in(folder, c[1].endpoint, "kept") and not gets_in(folder, c[1].endpoint, "lost")
 
 
+@pytest.mark.parametrize(
+    ("mistake", "metric", "finding"),
+    [
+        ({"crls": "crl.pem"}, "synod_config_reload_failed", "the last reload failed"),
+        ({"crl": "typo.pem"}, "synod_tls_files_refused", "refuses its TLS files"),
+        ({"crl": "crl.pem", "key": "n2.key"}, "synod_tls_files_refused", "refuses its TLS files"),
+        ({"peer_crl": "ca.crt"}, "synod_tls_peer_files_refused", "refuses its TLS files"),
+    ],
+)
+def test_a_reload_that_shuts_nobody_out_fails_and_shows_until_one_succeeds(mistake, metric, finding):
+    def reload_with(more):
+        c.sections["tls"] = files | more
+        c.write_config()
+        return synod("serve", "--reload", str(c[1].process.pid)).returncode
+
+    def trouble():
+        login = f"--cacert={folder}/ca.crt", f"--cert={folder}/kept.crt", f"--key={folder}/kept.key"
+        why = synod("why", "--endpoints", c[1].endpoint, *login).stdout.decode()
+        context = client_context(folder, "kept")
+        connection = http.client.HTTPSConnection(c[1].endpoint, timeout=PATIENCE, context=context)
+        connection.request("GET", "/metrics")
+        is_problem = any(line.startswith("problem: n1") and finding in line for line in why.splitlines())
+        return is_problem, f"\n{metric} 1\n" in connection.getresponse().read().decode()
+
+    files = {"cert": "n1.crt", "key": "n1.key", "ca": "ca.crt", "peer_cert": "n1.crt", "peer_key": "n1.key"}
+    files["peer_ca"] = "ca.crt"
+    with Cluster(nodes=1, sections={"tls": files}) as c:
+        folder = prepare(c)
+        revoke(folder, "ca", "lost")
+        c[1].start()
+        wait_for(lambda: gets_in(folder, c[1].endpoint, "lost"), "the node")
+        assert reload_with(mistake) == LOCAL
+        assert gets_in(folder, c[1].endpoint, "lost") and trouble() == (True, True)
+        assert reload_with({"crl": "crl.pem", "peer_crl": "crl.pem"}) == OK
+        assert not gets_in(folder, c[1].endpoint, "lost") and trouble() == (False, False)
+
+
 def der(first, *parts):
     contents = b"".join(parts)
-    return bytes([first, 0x84, *len(contents).to_bytes(4)] if len(contents) > 127 else [first, len(contents)]) + contents
+    return (
+        bytes([first, 0x84, *len(contents).to_bytes(4)] if len(contents) > 127 else [first, len(contents)]) + contents
+    )
 
 
 def list_of(serials, padding=0):

@@ -1,6 +1,8 @@
 /*
  * cli_serve.c - `synod serve`: checks its flags, and then starts a node or checks its file.
  */
+#include <errno.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -63,6 +65,8 @@ static const struct cli_flag serve_flags[] = {
                      "check FILE and compare it with the running nodes; changes nothing", NULL},
     [SERVE_LOCAL_CLUSTER] = {"local-cluster", 0, FLAG_TEXT, "DIR",
                              "set by 'cluster up': allows faults and the page's buttons", NULL},
+    [SERVE_RELOAD] = {"reload", 0, FLAG_NUMBER, "PID",
+                      "send SIGHUP to your node PID, and fail if it refuses a file", NULL},
     [SERVE_HELP_CONFIG] = {"help-config", 0, FLAG_SWITCH, NULL,
                            "print a configuration with every setting and its default", NULL},
 };
@@ -176,6 +180,33 @@ static void make_log_private(void)
     }
 }
 
+/* Asks the node for the answer that server.h describes. Only a refusal by the node is a failure: a
+ * node that is still opening its data reloads later. */
+static int reload_node(struct cli *cli, int64_t pid)
+{
+    const struct timespec timeout = {.tv_sec = 7}; /* A node gives its files 5 s. */
+    siginfo_t answer;
+    sigset_t set;
+    if (pid < 1 || pid > INT32_MAX) {
+        return cli_fail(cli, CLI_USAGE, "--reload needs the process id of a node");
+    }
+    (void) sigemptyset(&set); /* These three fail only for a bad signal. */
+    (void) sigaddset(&set, SIGURG);
+    (void) sigprocmask(SIG_BLOCK, &set, NULL);
+    if (sigqueue((pid_t) pid, SIGHUP, (union sigval) {0}) != 0) {
+        return cli_fail(cli, CLI_LOCAL, "cannot send SIGHUP to process %d: %s", (int) pid,
+                        strerror(errno));
+    }
+    if (sigtimedwait(&set, &answer, &timeout) < 0 || answer.si_pid != pid) {
+        cli_note("note: the node has got SIGHUP, but has not answered; see its log");
+    } else if (answer.si_value.sival_int == SERVER_RELOAD_REFUSED) {
+        return cli_fail(cli, CLI_LOCAL,
+                        "the node has refused its configuration file or a TLS file; its log says "
+                        "why");
+    }
+    return CLI_OK;
+}
+
 static int run_serve(struct cli *cli, const struct cli_args *given)
 {
     struct cli_args args = *given;
@@ -183,6 +214,9 @@ static int run_serve(struct cli *cli, const struct cli_args *given)
     if (args.values[SERVE_HELP_CONFIG].set) {
         ERR_IGNORE(config_print_help(&cli->out)); /* it has no limit */
         return CLI_OK;
+    }
+    if (args.values[SERVE_RELOAD].set) {
+        return reload_node(cli, args.values[SERVE_RELOAD].number);
     }
     if (!args.values[SERVE_CHECK].set) { /* already for a file that cannot be read */
         diag_set_sink(diag_stderr_sink, NULL);
