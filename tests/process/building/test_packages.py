@@ -18,6 +18,7 @@ from pathlib import Path
 import pytest
 
 from container import PATIENCE, container, containers
+from releases import upgrade_sources
 from synod_cluster import ROOT, Skip, wait_for
 
 WORK = tempfile.TemporaryDirectory()
@@ -122,6 +123,9 @@ def test_a_package_of_its_own_has_the_name_etcd(kind):
     assert {name: link for name, link in contents(root).items() if "/doc/" not in name} == {"usr/bin/etcd": "synod"}
 
 
+OTHER_ACCOUNT = "setpriv --reuid=nobody --clear-groups --regid=nogroup"
+
+
 def life_of_a_node(install, upgrade, remove, purge):
     """Each argument is a command. The upgrade is to the same version, which runs the same scripts."""
     with container(WORK.name) as sh:
@@ -140,6 +144,10 @@ def life_of_a_node(install, upgrade, remove, purge):
         pid = show("MainPID")
         assert sh(f"stat -c %U /proc/{pid}/task /var/lib/synod").split() == ["synod", "synod"]
         assert sh("synod put greeting hello; synod get greeting").split() == ["OK", "greeting", "hello"]
+        assert "hello" in sh(f"{OTHER_ACCOUNT} synod get greeting")
+        sh("echo 'limit: 1' >>/etc/synod.yaml; if systemctl reload synod; then false; fi")
+        assert "the last reload failed" in sh("synod why || true")
+        sh("sed -i '$d' /etc/synod.yaml; systemctl reload synod; synod why")
         sh("synod-bench put --total 10 --clients 1; synod-sim compare --list | grep crash-leader")
         if PLAYGROUND:
             sh("synod-sim play --output /tmp/playground.html")
@@ -168,6 +176,27 @@ def test_a_node_from_the_deb():
     names = " ".join(os.path.basename(path).split("_")[0] for path in packages("deb"))
     install = "dpkg --install /mnt/*.deb"
     life_of_a_node(install, install, f"dpkg --remove {names}", f"dpkg --purge {names}")
+
+
+def test_other_accounts_are_served_through_an_upgrade_and_a_downgrade():
+    *_, commit = upgrade_sources().values()
+    tree = Path(ROOT, "build/upgrade/package", commit)
+    if not tree.exists():
+        out("sh", "-c", 'mkdir -p "$0.part" && git archive "$1" | tar -xmC "$0.part" && mv "$0.part" "$0"', tree, commit)
+    out("env", "-uMAKEFLAGS", "make", "-C", tree, f"-j{os.cpu_count()}", "WERROR=", "deb",
+        f"PACKAGE_DIR={WORK.name}/last", "RELEASE=1")
+    packages("deb")
+    get = f"{OTHER_ACCOUNT} synod get greeting"
+    with container(WORK.name) as sh:
+        sh("dpkg --install /mnt/last/synod_*.deb\n"
+           "cp /usr/share/doc/synod/cluster-configs/nodes-1.yaml /etc/synod.yaml\n"
+           "echo 'SYNOD_FLAGS=--node 1 --init' >/etc/default/synod; systemctl start synod; synod put greeting hello")
+        assert "hello" in sh(f"dpkg --install /mnt/synod_*.deb; systemctl reload synod; systemctl restart synod; {get}")
+        said = sh(f"echo SYNOD_ALLOW_LOCAL=0 >>/etc/default/synod; systemctl restart synod; synod get greeting; ! {get}")
+        assert "hello" in said and "belongs to another account" in said
+        sh("echo SYNOD_ALLOW_LOCAL=1 >>/etc/default/synod; systemctl restart synod")
+        assert "hello" in sh(f"dpkg --install /mnt/last/synod_*.deb; systemctl restart synod; {get}")
+        assert "SYNOD_ALLOW_LOCAL" not in sh("systemctl cat synod")
 
 
 def test_a_node_from_the_rpm():
@@ -255,6 +284,7 @@ def test_the_production_guide_and_the_recipes_that_continue_it():
         you("systemctl stop prometheus")
         check_the_nightly_backup(you)
         follow(run, "docs/guide/tls.md")
+        run("each$ systemctl reload synod\n")  # The unit has no client certificate.
         leaked = "--cert certs.old/user-root.crt --key certs.old/user-root.key"
         run(f"you$ synod get greeting {leaked} 2>&1 | grep 'no endpoint can be reached.*certificate'\n"
             "you$ systemctl start synod-backup\n")
