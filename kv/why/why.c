@@ -78,6 +78,15 @@ bool why_in_touch(const struct why_view *view, const Api__ConfigurationMember *m
     return why_has_begun(view) ? why_hears(m) : !m->disconnected;
 }
 
+bool why_linked(const struct why_views *views, const struct why_view *view,
+                const Api__ConfigurationMember *m)
+{
+    const struct why_view *theirs = why_view_of(views, m->id);
+    const Api__ConfigurationMember *back =
+        theirs == NULL ? NULL : why_member(theirs->known, view->known->node);
+    return why_in_touch(view, m) && (back == NULL || why_in_touch(theirs, back));
+}
+
 /* ---- The quorum ---- */
 
 static bool votes(const Api__ConfigurationMember *m)
@@ -85,7 +94,7 @@ static bool votes(const Api__ConfigurationMember *m)
     return m->suffrage == API__CONFIGURATION_MEMBER__SUFFRAGE__VOTER;
 }
 
-static struct why_quorum quorum_at(const struct why_view *view)
+struct why_quorum why_quorum_at(const struct why_views *views, const struct why_view *view)
 {
     const Api__ConfigurationResponse *c = view->known;
     const struct engine_ops *engine = engine_by_name(c->engine);
@@ -94,10 +103,11 @@ static struct why_quorum quorum_at(const struct why_view *view)
     for (size_t i = 0; i < members_count(c); i++) {
         const Api__ConfigurationMember *m = c->members[i];
         q.voters += votes(m);
-        q.heard += votes(m) && why_in_touch(view, m);
+        q.heard += votes(m) && why_linked(views, view, m);
         q.leader = m->id == c->leader && why_hears(m) ? m : q.leader;
     }
-    q.serves = why_has_begun(view) && q.heard > q.voters / 2 && (q.leaderless || q.leader != NULL);
+    const bool is_led = q.leader != NULL && why_linked(views, view, q.leader);
+    q.serves = why_has_begun(view) && q.heard > q.voters / 2 && (q.leaderless || is_led);
     for (size_t i = 0; i < u64_min(view->status->n_errors, ERRORS_MAX) && q.alarm == NULL; i++) {
         const char *found = alarm_in(view->status->errors[i]);
         q.alarm = found == NULL ? NULL : found + strlen("alarm:");
@@ -137,7 +147,7 @@ struct why_quorum why_quorum(const struct why_views *views)
     bool memory_full = false;
     for (const struct why_view *v = views->at; v < views->at + views->count; v++) {
         if (v->known != NULL) {
-            const struct why_quorum q = quorum_at(v);
+            const struct why_quorum q = why_quorum_at(views, v);
             best = best.witness == NULL || credit(&q) > credit(&best) ? q : best;
             stuck += q.heard > q.voters / 2 && why_error(v->status, CONDITION_STUCK) != NULL;
             const Api__ConfigurationMember *self = why_member(v->known, v->known->node);
@@ -719,7 +729,7 @@ static void explain_present(struct inquiry *in, const Api__ConfigurationMember *
     struct findings *list = &in->list;
     const char *who = why_name(self, list->arena);
     const Api__ConfigurationMember *own = why_member(view->known, self->id);
-    const struct why_quorum seen = quorum_at(view);
+    const struct why_quorum seen = why_quorum_at(in->views, view);
     const uint32_t side = side_of(in, self->id);
     const bool cut_off = seen.heard <= seen.voters / 2;
     explain_health(list, who, view,

@@ -42,7 +42,7 @@ struct why_views {
 struct why_quorum {
     const struct why_view *witness; /* the node that says so, among the views; NULL: none counts */
     uint32_t voters;
-    uint32_t heard;
+    uint32_t heard; /* the voters that are linked to the witness (why_linked), and itself */
     bool leaderless;                               /* the engine */
     const struct Api__ConfigurationMember *leader; /* NULL: it hears none */
     bool serves;
@@ -53,6 +53,9 @@ struct why_quorum {
 
 /* As the best witness sees it. */
 struct why_quorum why_quorum(const struct why_views *views);
+
+/* Returns the quorum with `view` as its witness. It leaves `stuck` and `memory_full` at zero. */
+struct why_quorum why_quorum_at(const struct why_views *views, const struct why_view *view);
 
 /* "quorum: 2 of 3, leader n2", from the arena. The quorum has a witness. */
 const char *why_verdict(const struct why_quorum *q, struct arena *arena);
@@ -92,6 +95,11 @@ bool why_hears(const struct Api__ConfigurationMember *m);
 /* The same, of a member that `view` tells of. But until the cluster has begun no node gossips, so
  * a connection is all that there is to hear. */
 bool why_in_touch(const struct why_view *view, const struct Api__ConfigurationMember *m);
+
+/* Whether the node of `view` and the member `m` are in touch in both directions. Only the member
+ * can tell whether it hears that node, so without its view, one direction has to do. */
+bool why_linked(const struct why_views *views, const struct why_view *view,
+                const struct Api__ConfigurationMember *m);
 
 /* The term, or the ballot as round.node, within the configuration; from the arena. */
 const char *why_epoch(const struct Api__StatusResponse *status, struct arena *arena);

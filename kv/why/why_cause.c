@@ -47,15 +47,6 @@ static bool group_has(const struct group *g, uint32_t id)
     return false;
 }
 
-/* A link may be broken in only one direction, which only the node at its far end can tell. */
-static bool linked(const struct why_view *own, const Api__ConfigurationMember *m,
-                   const struct why_view *theirs)
-{
-    const Api__ConfigurationMember *back =
-        theirs == NULL ? NULL : why_member(theirs->known, own->known->node);
-    return why_in_touch(own, m) && (back == NULL || why_in_touch(theirs, back));
-}
-
 static void sort_voters(struct scene *s)
 {
     const struct why_view *own = s->views->at;
@@ -67,7 +58,7 @@ static void sort_voters(struct scene *s)
             continue;
         }
         voters++;
-        if (!linked(own, m, theirs)) {
+        if (!why_linked(s->views, own, m)) {
             s->missing.at[s->missing.count++] = m;
         } else if (theirs != NULL && why_error(theirs->status, CONDITION_DISK_HANGS) != NULL) {
             s->hung.at[s->hung.count++] = m;

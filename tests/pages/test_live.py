@@ -386,6 +386,17 @@ def grid(page):
         Array(cell.colSpan).fill(cell.innerText.replace(/\\s+/g, ' '))));""")
 
 
+def test_two_muted_nodes_of_three_leave_no_quorum():
+    with LocalCluster(engine="paxos") as c:
+        c.command("up", "--detach")
+        c.put("k", "v")
+        c.command("cut", "n1,n2", "all")
+        with live(c, 1, LAPTOP) as page:
+            same_words(page, c, "quorum: 1 of 3")
+            page.find("#about", "Without a quorum they may be out of date.")
+            wait_for(lambda: grid(page)[0][1:] == [f"n{i} no quorum" for i in c.ids], "the remarks")
+
+
 def test_the_grid_shows_an_open_entry_and_five_nodes_fit_a_laptop():
     with LocalCluster(nodes=5, sections=STEADY) as c:
         c.command("up", "--detach")

@@ -106,7 +106,8 @@ def test_words_for_partitions_and_for_bad_views():
 
     with Cluster(nodes=1) as c:
         c.start()
-        has([view(1, [1, 2]), view(2, [2])], "2 of 3, no leader", "cluster: no leader;",
+        has([view(1, [1, 2]), view(2, [1, 2])], "2 of 3, no leader", "cluster: no leader;")
+        has([view(1, [1, 2]), view(2, [2])], "1 of 3, no leader", "cluster: no quorum;",
             "n3: unreachable since 23:02;", "n2: no messages from n1 since 23:02, although that node is running")
         has([view(1, [1], wall_us=200000 * 10**6)], "n2, n3: unreachable since 1970-01-01 23:01;")
         has([view(1, [1, 2, 3], 1)], "leader n1", "warning: n2: no response from h2:1, but its peers hear it")

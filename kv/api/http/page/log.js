@@ -16,7 +16,7 @@ const LOG_ROWS = 8;
  */
 
 /**
- * Says what is special about a member that answers, by its own view of the cluster.
+ * Says what is special about a member that answers. Only links that work both ways count.
  * @param {Cluster} cluster
  * @param {number} id
  */
@@ -26,7 +26,9 @@ function remarkOf(cluster, id) {
         /** @type {Member[]} */
         const members = cluster.endpoint(node).view.known.members;
         const voters = members.filter(m => !m.suffrage || m.suffrage === 'VOTER');
-        return 2 * voters.filter(m => hears(cluster, node, m.id)).length > voters.length;
+        const linked = voters.filter(m =>
+            hears(cluster, node, m.id) && hears(cluster, m.id, node) !== false);
+        return 2 * linked.length > voters.length;
     };
     if (!hasQuorum(id)) return cluster.answering.some(e => hasQuorum(e.id)) ? 'cut off' : 'no quorum';
     return cluster.endpoint(id).view.status.synod_role === 'leader' ? 'leader' : '';
