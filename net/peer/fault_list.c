@@ -104,12 +104,23 @@ int fault_list_save(const struct fault_list *list, const char *dir, struct arena
     return durable_write(file, bytes_str(text)) ? OK : ERR_IO;
 }
 
+/* Returns the id under which the fault's links know a member. */
+static uint32_t id_in(const struct fault *f, uint32_t id)
+{
+    char from[16];
+    char to[16];
+    (void) snprintf(from, sizeof from, " %u>", id); /* Both words fit. */
+    (void) snprintf(to, sizeof to, ">%u ", id);
+    const bool is_named = strstr(f->links, from) != NULL || strstr(f->links, to) != NULL;
+    return is_named ? id : FAULT_LATER_MEMBERS;
+}
+
 struct fault_effect fault_list_effect(const struct fault_list *list, struct fault_link link)
 {
     struct fault_effect effect = {0};
-    char word[32];
-    (void) snprintf(word, sizeof word, " %u>%u ", link.from, link.to); /* it fits */
     for (const struct fault *f = list->at; f < list->at + list->count; f++) {
+        char word[32]; /* Two ids fit. */
+        (void) snprintf(word, sizeof word, " %u>%u ", id_in(f, link.from), id_in(f, link.to));
         if (strstr(f->links, word) != NULL) {
             effect.cut = effect.cut || f->delay_ms == 0;
             effect.delay_ms = f->delay_ms > effect.delay_ms ? f->delay_ms : effect.delay_ms;

@@ -8,6 +8,8 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+import pytest
+
 from commands import refused
 from synod_cluster import LOCAL, OK, PATIENCE, REFUSED, USAGE, Cluster, LocalCluster, free_ports, synod, wait_for
 
@@ -77,6 +79,8 @@ def test_cuts_delays_and_pauses():
             ("partition n1,n2 n2", USAGE, "n2 cannot be in two groups"),
             ("partition all", USAGE, "affects no link"),
             ("slow n1 n2", USAGE, "expected a duration"),
+            ("slow n1 0s", USAGE, "expected a duration"),
+            ("isolate n1 --for 0s", USAGE, "expected a duration"),
             ("slow n1 2m", USAGE, "at most 60s"),
         ):
             refused(c, words, code, text)
@@ -93,9 +97,13 @@ def test_cuts_delays_and_pauses():
         c.command("pause", "n3")
         assert is_paused(pid)
         assert faults(c[1]) == ["cut n1 -> n2", "slow n3 100ms", "pause n3"]
+        for words in "pause n3", "isolate n2", "cut n1 n2", "slow n3 1ms":
+            c.command(*words.split(), "--for", "50ms")
+        wait_for(lambda: faults(c[1]) == ["cut n1 -> n2", "slow n3 100ms", "pause n3"], "only the timed faults to end")
+        assert is_paused(pid)
+        c.command("heal")
         c.command("pause", "n3", "--for", "50ms")
-        c.command("isolate", "n2", "--for", "50ms")
-        wait_for(lambda: faults(c[3]) == ["cut n1 -> n2", "slow n3 100ms"], "the timed faults to end")
+        wait_for(lambda: faults(c[3]) == [], "the timed pause to end")
         c.command("pause", "n3", "--for", "1h")
         assert post(c[1], "live/process", action="HEAL") == {}
         wait_for(lambda: faults(c[3]) == [], "the button to heal")
@@ -108,6 +116,31 @@ def test_cuts_delays_and_pauses():
         c.command("down")
         assert "SIGTERM" in c[3].log()
         assert not Path(c.dir, "cluster.faults").exists()
+
+
+@pytest.mark.parametrize(
+    ("words", "links"),
+    [
+        ("isolate n1", "1>0 0>1"),
+        ("slow n1 1ms", "1>0 0>1"),
+        ("cut n1 all", "1>0"),
+        ("cut n1 n2", ""),
+        ("partition n1", "1>0 0>1"),
+        ("partition n1 n2", "1>0 0>1 2>0 0>2"),
+    ],
+)
+def test_a_fault_covers_the_members_that_join_later(three_nodes, words, links):
+    three_nodes.command(*words.split())
+    written = Path(three_nodes.dir, "cluster.faults").read_text()
+    three_nodes.command("heal")
+    assert set(re.findall(r"\d>0|0>\d", written)) == set(links.split())
+
+
+@pytest.fixture(scope="module")
+def three_nodes():
+    with LocalCluster() as c:
+        c.command("up", "--detach")
+        yield c
 
 
 def test_status_tells_its_own_nodes_from_others_on_the_same_ports(tmp_path):
