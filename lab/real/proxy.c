@@ -187,6 +187,7 @@ static int proxy_set(struct link_layer *l, uint32_t from, uint32_t to,
     struct proxy *p = proxy_of(l);
     struct proxy_link *link = &listener_of(p, from, to)->link;
     bool was_cut = link->state.cut;
+    const bool loses_less = state->loss_permyriad < link->state.loss_permyriad;
     uint64_t now_us = proxy_now(p);
     for (uint32_t i = 0; i < PROXY_WAYS && state->rate != link->state.rate; i++) {
         struct proxy_line *line = &link->lines[i];
@@ -195,6 +196,9 @@ static int proxy_set(struct link_layer *l, uint32_t from, uint32_t to,
     link->state = *state;
     LIST_FOR_EACH_SAFE(&link->conns, node, after) {
         struct proxy_conn *c = proxy_conn_of(node);
+        if (loses_less) {
+            proxy_conn_loss_ends(c, now_us);
+        }
         if (was_cut && !state->cut) {
             proxy_conn_reset(c);
         } else {

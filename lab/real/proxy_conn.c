@@ -26,8 +26,7 @@
 /* A socket that takes no more is tried again after this: what libuv is given to write could not be
  * taken back when the link is cut. */
 #define FULL_AGAIN_US 200
-/* TCP on Linux: the least time-out, then doubling; connections do not live through more. */
-#define STALL_US 200000
+/* A connection does not live through more timeouts in a row. */
 #define STALLS_MAX 5
 /* With a rate, a chunk is at most what the line sends in 1/50 s. */
 #define RATE_CHUNKS 50
@@ -39,7 +38,8 @@ struct chunk {
     size_t offset;   /* bytes that are gone */
     uint64_t due_us; /* once it was sent */
     bool end;        /* not bytes: the end that it was read from has closed */
-    bool broken;     /* lost too often: when it is due, the connection breaks */
+    uint64_t left_us;
+    struct tcp_fate fate; /* If it `breaks`, the connection does when the chunk is due. */
     uint8_t data[];
 };
 
@@ -190,12 +190,12 @@ static uint64_t draw(struct rng *rng, struct scenario_span span)
     return span.max == 0 ? 0 : rng_between(rng, span.min, span.max);
 }
 
-/* Returns how long losses delay a chunk that leaves at left_us. It may reveal an earlier loss. */
-static uint64_t draw_repair(struct way *w, struct chunk *k, uint64_t left_us)
+/* Draws the fate of a chunk, which may reveal an earlier loss. */
+static void draw_repair(struct way *w, struct chunk *k)
 {
     struct proxy_link *link = w->conn->link;
     const struct scenario_span delay = link->state.delay;
-    const struct tcp_packet packet = {.left_us = left_us,
+    const struct tcp_packet packet = {.left_us = k->left_us,
                                       .round_trip_us = delay.min + delay.max,
                                       .loss_permyriad = link->state.loss_permyriad};
     const struct tcp_fate fate = tcp_send(&w->sender, proxy_rng(link->proxy), packet);
@@ -206,8 +206,20 @@ static uint64_t draw_repair(struct way *w, struct chunk *k, uint64_t left_us)
     if (fate.is_tail) {
         w->lost_tail = k;
     }
-    k->broken = fate.breaks;
-    return fate.delay_us;
+    k->fate = fate;
+}
+
+/* Without fast retransmit, each loss costs a timeout. That is as if the first retransmission had
+ * left at once, and had been lost, too. */
+static struct tcp_fate draw_stalls(struct rng *rng, uint32_t loss_permyriad)
+{
+    struct tcp_fate fate = {.losses = 1};
+    while (!fate.breaks && loss_permyriad > 0 && rng_chance(rng, loss_permyriad, 10000)) {
+        fate.breaks = fate.losses > STALLS_MAX;
+        fate.delay_us += fate.breaks ? 0 : (uint64_t) TCP_TIMEOUT_US << (fate.losses - 1);
+        fate.losses++;
+    }
+    return fate;
 }
 
 /* The line sends a chunk: when does it arrive? */
@@ -215,29 +227,26 @@ static void send_chunk(struct way *w, struct chunk *k, uint64_t now_us)
 {
     struct proxy_link *link = w->conn->link;
     struct rng *rng = proxy_rng(link->proxy);
-    uint64_t stall_us = STALL_US;
-    uint32_t stalls = 0;
-    uint64_t arrives_us = now_us;
+    k->left_us = now_us;
     if (link->state.rate > 0) {
         w->line->free_us = now_us + k->size * 1000000 / link->state.rate;
-        arrives_us = w->line->free_us;
+        k->left_us = w->line->free_us;
     }
     if (link->state.fast_retransmit) {
-        k->due_us = arrives_us + draw_repair(w, k, arrives_us);
-        k->due_us += draw(rng, link->state.delay);
-        return;
+        draw_repair(w, k);
+    } else {
+        k->fate = draw_stalls(rng, link->state.loss_permyriad);
     }
-    arrives_us += draw(rng, link->state.delay);
-    while (link->state.loss_permyriad > 0 && rng_chance(rng, link->state.loss_permyriad, 10000)) {
-        stalls++;
-        if (stalls > STALLS_MAX) {
-            k->broken = true;
-            break;
+    k->due_us = k->left_us + k->fate.delay_us + draw(rng, link->state.delay);
+}
+
+void proxy_conn_loss_ends(struct proxy_conn *c, uint64_t now_us)
+{
+    for (struct way *w = c->ways; w < c->ways + PROXY_WAYS; w++) {
+        for (struct chunk *k = w->first; k != w->unsent; k = k->next) {
+            k->due_us -= tcp_loss_ends(&w->sender, &k->fate, k->left_us, now_us);
         }
-        arrives_us += stall_us;
-        stall_us *= 2;
     }
-    k->due_us = arrives_us;
 }
 
 static void dial(struct proxy_conn *c);
@@ -261,7 +270,7 @@ static uint64_t run_way(struct way *w, uint64_t now_us)
     uint64_t again_us = run_line(w, now_us);
     while (w->first != NULL && w->first != w->unsent && w->first->due_us <= now_us) {
         struct chunk *k = w->first;
-        if (k->broken) {
+        if (k->fate.breaks) {
             proxy_conn_reset(c);
             return UINT64_MAX;
         }

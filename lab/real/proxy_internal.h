@@ -66,6 +66,9 @@ uint64_t proxy_conn_run(struct proxy_conn *c, uint64_t now_us);
 /* Reads, or reads no more, as the state and the bytes that wait want it. */
 void proxy_conn_update(struct proxy_conn *c);
 
+/* The link loses less from now on, so the chunks that it has lost arrive sooner. */
+void proxy_conn_loss_ends(struct proxy_conn *c, uint64_t now_us);
+
 /* Ends it at both sides, with a reset. */
 void proxy_conn_reset(struct proxy_conn *c);
 

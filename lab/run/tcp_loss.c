@@ -23,7 +23,9 @@ struct tcp_fate tcp_send(struct tcp_sender *sender, struct rng *rng, struct tcp_
     if (tail_wait_us > 0) {
         return (struct tcp_fate) {.losses = 1}; /* It is repaired with the packet before it. */
     }
-    struct tcp_fate fate = {.losses = 1, .delay_us = packet.round_trip_us};
+    struct tcp_fate fate = {.losses = 1,
+                            .delay_us = packet.round_trip_us,
+                            .retry_us = packet.round_trip_us};
     for (uint32_t timeouts = 0; !fate.breaks && is_lost(rng, packet); timeouts++) {
         fate.losses++;
         fate.breaks = timeouts == TCP_TIMEOUTS_MAX;
@@ -37,4 +39,24 @@ struct tcp_fate tcp_send(struct tcp_sender *sender, struct rng *rng, struct tcp_
         sender->silent_until_us = packet.left_us + fate.delay_us;
     }
     return fate;
+}
+
+uint64_t tcp_loss_ends(struct tcp_sender *sender, struct tcp_fate *fate, uint64_t left_us,
+                       uint64_t now_us)
+{
+    if (fate->losses < 2) {
+        return 0; /* No retransmission was lost. */
+    }
+    uint64_t next_us = fate->retry_us;
+    for (uint64_t wait_us = TCP_TIMEOUT_US; left_us + next_us < now_us; wait_us *= 2) {
+        next_us += wait_us;
+    }
+    if (next_us > fate->delay_us) {
+        return 0;
+    }
+    const uint64_t saved_us = fate->delay_us - next_us;
+    fate->delay_us = next_us;
+    fate->breaks = false;
+    sender->silent_until_us = u64_min(sender->silent_until_us, left_us + next_us);
+    return saved_us;
 }

@@ -31,6 +31,7 @@ struct flight {
     uint64_t left_us;  /* when its last byte leaves the sender */
     uint64_t delay_us; /* from then until it arrives */
     enum message_lane lane;
+    struct tcp_fate fate;
     bool clogged; /* it was sent while the link was clogged */
 };
 

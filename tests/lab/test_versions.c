@@ -251,6 +251,28 @@ TEST(test_tcp_loss_costs_a_round_trip_only_if_a_packet_follows)
     assert_int_equal(tcp_send(&idle, &rng, next).saved_us, 0);
 }
 
+TEST(test_tcp_loss_that_ends_lets_the_next_retransmission_through)
+{
+    struct tcp_sender sender = {0};
+    struct rng rng;
+    rng_init(&rng, 1);
+    struct tcp_fate fate = tcp_send(&sender, &rng, (struct tcp_packet) {MS, 4 * MS, 10000});
+    assert_true(fate.breaks);
+    assert_int_equal(tcp_loss_ends(&sender, &fate, MS, 300 * MS), 2400 * MS);
+    assert_int_equal(fate.delay_us, 604 * MS);
+    assert_false(fate.breaks);
+    assert_int_equal(sender.silent_until_us, 605 * MS);
+}
+
+TEST(test_tcp_loss_does_not_outlast_its_fault_by_more_than_a_timeout)
+{
+    for (unsigned seed = 1; seed <= 5; seed++) {
+        (void) run("seed %u\nlength 4s\nclients 8 probes on\nexpect available within 450ms\n"
+                   "at 2s link all<->all loss 60%% for 150ms",
+                   seed);
+    }
+}
+
 TEST(test_tcp_loss_of_everything_breaks_the_connection_and_is_reported)
 {
     const char *head = "length 5s\nclients 2";

@@ -37,6 +37,7 @@ static const struct kind {
     {"clog", AT "clog leader->all" FOR},
     {"link delay", AT "link leader->all delay 100ms" FOR},
     {"link loss", AT "link all<->all loss 5%" FOR},
+    {"brief total loss", AT "link all<->all loss 100% for 200ms"},
     {"link rate", AT "link all<->all rate 32KiB" FOR},
     {"isolate", AT "isolate leader" FOR},
     {"partition", AT "partition follower | rest" FOR},
