@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "lab/run/zipf.h"
+#include "lab/run/workloads/zipf.h"
 #include "lab/sim/sim.h"
 #include "tests/support/test.h"
 

@@ -5,7 +5,7 @@
  * Its chance is thus proportional to 2^-j. Accepting it with a chance proportional to 2^j / k^s
  * leaves the weight 1 / k^s. The comparison is between logarithms, so no power is computed.
  */
-#include "lab/run/zipf.h"
+#include "lab/run/workloads/zipf.h"
 
 enum { FRACTION_BITS = 24, ONE = 1 << FRACTION_BITS };
 
