@@ -231,6 +231,11 @@ void baseline_trial(const struct compare_options *o, const struct compare_script
     m->first_outage.longest.to_us =
         (uint64_t) fmin(fabs(number_of(cell, "first_outage_us")), (double) INT64_MAX);
     m->away_max = (uint32_t) fmin(fabs(number_of(cell, "away_max")), SCENARIO_NODES_MAX);
+    m->course.holders.stand_in = json_is_true(json_object_get(cell, "stand_in"));
+    for (uint32_t i = 0; i < SCENARIO_ROLES; i++) {
+        const json_t *nodes = json_array_get(json_object_get(cell, "role_holders"), i);
+        m->course.holders.nodes[i] = (uint8_t) fmin(fabs(json_number_value(nodes)), UINT8_MAX);
+    }
     for (uint32_t i = 0; i < MEASURES; i++) {
         m->values[i] = sample_of(series_of(cell, i, "samples"), trial);
         double bound = sample_of(series_of(cell, i, "bounds"), trial);

@@ -11,7 +11,7 @@
 
 /* Raise this number whenever the same run would give other measures, because baselines then become
  * unfit. Release 2.0.0 wrote none. */
-enum { BASELINE_RULES = 1 };
+enum { BASELINE_RULES = 2 };
 
 extern const struct engine_ops baseline_engine;
 

@@ -143,6 +143,10 @@ static void count_trial(struct compare_cell *cell, const struct measured *m)
     cell->unmet += m->outcome == OUTCOME_VOID && !m->unanswered;
     cell->never_began += m->unanswered && lacks_its_script(m);
     cell->missing += m->missing;
+    cell->holders.stand_in |= m->course.holders.stand_in;
+    for (uint32_t i = 0; i < SCENARIO_ROLES; i++) {
+        cell->holders.nodes[i] |= m->course.holders.nodes[i];
+    }
     if (m->missing && cell->first_missing == NULL) {
         cell->first_missing = m;
     }

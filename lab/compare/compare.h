@@ -79,6 +79,7 @@ struct compare_cell {
     double offered, unsent; /* the operations of a `rate` in all trials, and those never sent */
     uint64_t unfinished;    /* This set of measures has only a lower bound in some trial. */
     bool unequal; /* The script's trials, on all engines, lost different numbers of nodes. */
+    struct role_holders holders; /* in all trials together */
     const char *unchecked; /* the lines that a trial has not checked; NULL: none */
     const char *why_skipped;
     const struct measured *first_missing;

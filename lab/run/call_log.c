@@ -37,6 +37,24 @@ struct logged_call *call_log_newest(struct call_log *log, uint32_t client)
     return &log->calls[log->newest[client] - 1];
 }
 
+static int by_end(const void *left, const void *right)
+{
+    const struct logged_call *a = left;
+    const struct logged_call *b = right;
+    if (a->end_us != b->end_us) {
+        return a->end_us < b->end_us ? -1 : 1;
+    }
+    if (a->start_us != b->start_us) {
+        return a->start_us < b->start_us ? -1 : 1;
+    }
+    return (int) a->client - (int) b->client;
+}
+
+void calls_sort_by_end(struct logged_call *calls, size_t count)
+{
+    qsort(calls, count, sizeof *calls, by_end);
+}
+
 static bool is_selected(const struct call_filter *filter, const struct logged_call *call)
 {
     return call->start_us >= filter->from_us && call->start_us <= filter->to_us &&

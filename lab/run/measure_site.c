@@ -45,8 +45,7 @@ static void measure_site(const struct record *r, uint32_t site, double values[SI
         if (call->start_us >= filter.from_us && call->start_us <= filter.to_us &&
             sites_of_client(selection.sites, call->client) == site) {
             values[SITE_ANSWERED] += call_is_answered(call);
-            values[SITE_UNANSWERED] +=
-                call->outcome == CALL_REFUSED || call->outcome == CALL_TIMED_OUT;
+            values[SITE_UNANSWERED] += call_has_failed(call);
         }
     }
 }

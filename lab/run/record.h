@@ -58,6 +58,13 @@ static inline const struct logged_call *record_call(const struct record *r, size
     return i < r->calls.count ? &r->calls.calls[i] : &r->probes.calls[i - r->calls.count];
 }
 
+/* Returns the answered probes and the answered writes that show service, in the order of their end.
+ * The caller frees them. */
+struct logged_call *record_served_writes(const struct record *r, size_t *ret_count);
+
+/* Returns when measurement begins: after the warm-up, and not before the clients do. */
+uint64_t record_begin_us(const struct record *r);
+
 /* Until when it is measured: the end of the faults, or when it turned red before. */
 uint64_t record_end_us(const struct record *r);
 

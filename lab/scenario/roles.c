@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/text/parse.h"
+#include "base/text/text.h"
 #include "lab/scenario/scenario_field.h"
 
 static const char *const NAMES[] = {"leader",    "follower1", "follower2", "follower3",
@@ -127,4 +128,32 @@ bool roles_resolve(const struct roles *roles, const struct scenario_step *step, 
     }
     *ret_step = resolved;
     return true;
+}
+
+void role_holders_add(struct role_holders *holders, const struct roles *roles,
+                      const struct scenario_step *step)
+{
+    STATIC_ASSERT(SCENARIO_NODES_MAX < 8, "a set of nodes fits into a byte");
+    for (uint32_t i = 0; i < SCENARIO_ROLES; i++) {
+        if (step->a == role_at(i) || step->b == role_at(i) || step->role_group[i] != 0) {
+            holders->nodes[i] |= (uint8_t) (1U << roles->nodes[i]);
+        }
+    }
+}
+
+bool role_holders_describe(const struct role_holders *holders, struct buf *out)
+{
+    bool said = false;
+    for (uint32_t i = 0; i < SCENARIO_ROLES && holders->stand_in; i++) {
+        const char *before = said ? ", and node" : "node";
+        for (uint32_t nodes = holders->nodes[i]; nodes != 0; nodes &= nodes - 1) {
+            text_add(out, "%s %d", before, __builtin_ctz(nodes));
+            before = " or";
+        }
+        if (holders->nodes[i] != 0) {
+            text_add(out, " for `%s`", NAMES[i]);
+            said = true;
+        }
+    }
+    return said;
 }

@@ -45,4 +45,18 @@ struct roles roles_assign(const bool voters[SCENARIO_NODES_MAX + 1], uint32_t la
 bool roles_resolve(const struct roles *roles, const struct scenario_step *step, uint32_t nodes,
                    struct scenario_step *ret_step);
 
+/* Which nodes have had the roles that a script names. */
+struct role_holders {
+    uint8_t nodes[SCENARIO_ROLES]; /* by role_index, with a bit for each node's number */
+    bool stand_in;                 /* The engine has no leader, so the roles went by number. */
+};
+
+/* Adds the nodes that have the roles which the step names. */
+void role_holders_add(struct role_holders *holders, const struct roles *roles,
+                      const struct scenario_step *step);
+
+/* Adds "node 1 for `leader`, and node 2 for `follower1`". Returns false, and adds nothing,
+ * if no node has stood in for a role. */
+bool role_holders_describe(const struct role_holders *holders, struct buf *out);
+
 #endif

@@ -17,11 +17,11 @@ static const char CUT[] = "a cut";
 
 /* Nothing differs by a margin that matters, although the trials prove each difference. */
 static const struct advice_row EVEN[ROWS] = {
-    {{"", 0, MEASURE_PAUSE, SITUATION_PLAIN, CUT}, {17 * MS, 30 * MS}, true},
-    {{"", 0, MEASURE_MAJORITY_FAILED, SITUATION_PLAIN, CUT}, {0.5, 0}, true},
-    {{"", 0, MEASURE_MAJORITY_PUT, SITUATION_PLAIN, CUT}, {100, 95}, true},
-    {{"", 0, MEASURE_THROUGHPUT, SITUATION_PLAIN, CUT}, {100, 95}, true},
-    {{"", 2, MEASURE_MAJORITY_PUT, SITUATION_PLAIN, "no fault"}, {6, 6}, false},
+    {{"", 0, MEASURE_PAUSE, SITUATION_PLAIN, CUT}, {17 * MS, 30 * MS}, true, 0},
+    {{"", 0, MEASURE_MAJORITY_FAILED, SITUATION_PLAIN, CUT}, {0.5, 0}, true, 0},
+    {{"", 0, MEASURE_MAJORITY_PUT, SITUATION_PLAIN, CUT}, {100, 95}, true, 0},
+    {{"", 0, MEASURE_THROUGHPUT, SITUATION_PLAIN, CUT}, {100, 95}, true, 0},
+    {{"", 2, MEASURE_MAJORITY_PUT, SITUATION_PLAIN, "no fault"}, {6, 6}, false, 0},
 };
 
 static void expect_advice(const struct advice_row *rows, const char *expected)
@@ -52,6 +52,17 @@ TEST(test_advice_follows_the_results)
     rows[FAILED].means[0] = 5;
     expect_advice(rows, "Choose B over A for fewer failed calls and faster puts with a cut, and "
                         "for faster puts with no fault.");
+}
+
+TEST(test_advice_counts_no_latency_twice)
+{
+    struct advice_row pause = EVEN[PAUSE];
+    pause.means[1] = pause.means[0] + 249 * MS;
+    assert_true(advice_wins(&pause, 0));
+    pause.put_difference_us = 100 * MS;
+    assert_false(advice_leads(&pause, 0));
+    pause.means[1] += MS;
+    assert_true(advice_wins(&pause, 0));
 }
 
 TEST(test_advice_never_rests_on_a_contradicted_measure)
@@ -130,11 +141,11 @@ TEST(test_advice_names_no_winner_on_a_busy_machine)
 TEST(test_advice_covers_the_gets_and_the_tail)
 {
     struct advice_row rows[ROWS] = {
-        {{"", 0, MEASURE_PAUSE, SITUATION_OWN, "s"}, {20 * MS, 20 * MS}, false},
-        {{"", 0, MEASURE_MAJORITY_PUT, SITUATION_OWN, "s"}, {20 * MS, 20 * MS}, false},
-        {{"", 0, MEASURE_MAJORITY_PUT_P99, SITUATION_OWN, "s"}, {114 * MS, 81 * MS}, false},
-        {{"", 0, MEASURE_MAJORITY_GET, SITUATION_OWN, "s"}, {13 * MS, 20 * MS}, false},
-        {{"", 0, MEASURE_MAJORITY_GET_P99, SITUATION_OWN, "s"}, {30 * MS, 30 * MS}, false},
+        {{"", 0, MEASURE_PAUSE, SITUATION_OWN, "s"}, {20 * MS, 20 * MS}, false, 0},
+        {{"", 0, MEASURE_MAJORITY_PUT, SITUATION_OWN, "s"}, {20 * MS, 20 * MS}, false, 0},
+        {{"", 0, MEASURE_MAJORITY_PUT_P99, SITUATION_OWN, "s"}, {114 * MS, 81 * MS}, false, 0},
+        {{"", 0, MEASURE_MAJORITY_GET, SITUATION_OWN, "s"}, {13 * MS, 20 * MS}, false, 0},
+        {{"", 0, MEASURE_MAJORITY_GET_P99, SITUATION_OWN, "s"}, {30 * MS, 30 * MS}, false, 0},
     };
     expect_advice(rows, "The runs vary too much to rank A and B by p99 put or median get.");
     rows[2].shown = rows[3].shown = true;
@@ -148,7 +159,7 @@ TEST(test_advice_covers_the_gets_and_the_tail)
     }
     expect_advice(rows, "With s, there is a trade-off: A has faster gets (13.0 against 20.0 ms), "
                         "but B has a lower p99 of puts (81.0 against 114.0 ms).");
-    rows[1] = (struct advice_row) {rows[1].situation, {20 * MS, 10 * MS}, true};
+    rows[1] = (struct advice_row) {rows[1].situation, {20 * MS, 10 * MS}, true, 0};
     rows[3].shown = false;
     expect_advice(rows, "Choose B over A for faster puts with s.");
     for (uint32_t i = 0; i < ROWS; i++) {

@@ -633,6 +633,60 @@ TEST(test_measure_failed_reads_count_although_writes_go_on)
     assert_near(measure(&r)->values[MEASURE_MAJORITY_FAILED], 15);
 }
 
+/* The fault lasts from 2 s to 4 s. Of the 100 calls in it, 10 fail. */
+static double failed_percent(uint64_t failing_from_ms, uint64_t failing_to_ms)
+{
+    struct record r;
+    begin(&r, "raft");
+    fault_log_begin(&r.faults, (struct fault_span) {.from_us = 2000 * MS, .to_us = 4000 * MS});
+    for (uint64_t ms = 0; ms < 10000; ms += 20) {
+        bool fails = (ms >= 2000 && ms < 2200) || (ms >= failing_from_ms && ms < failing_to_ms);
+        call(&r, SCENARIO_OP_PUT, 1, ms, ms + 5, fails ? CALL_TIMED_OUT : CALL_ANSWERED)
+            ->had_majority = true;
+    }
+    const double *values = measure(&r)->values;
+    assert_near(values[MEASURE_MAJORITY_PUT], 5.0 * MS);
+    return values[MEASURE_MAJORITY_FAILED];
+}
+
+TEST(test_measure_failed_calls_are_the_larger_share_of_the_fault_and_its_aftermath)
+{
+    assert_near(failed_percent(4000, 4060), 10);
+    assert_near(failed_percent(4000, 4900), 60);
+    assert_near(failed_percent(5200, 9000), 20);
+}
+
+TEST(test_measure_throughput_leaves_out_what_the_final_healing_answers)
+{
+    struct record r;
+    begin(&r, "raft");
+    add_steady(&r, 0, 2000, 10);
+    for (uint64_t ms = 2000; ms < 10000; ms += 100) {
+        put(&r, 1, ms, 10050, CALL_ANSWERED);
+    }
+    assert_near(measure(&r)->values[MEASURE_THROUGHPUT], 2);
+}
+
+/* From the fault on, a write is answered every 100 ms, but each has waited for a second. */
+TEST(test_measure_trickle_of_old_writes_is_a_pause_but_no_downtime)
+{
+    struct scenario *s = scenario_of("paxos");
+    struct record r;
+    s->probes = SWITCH_ON;
+    s->downtime_us = 200 * MS;
+    record_init(&r, s, false);
+    event(&r, 5000, TRACE_FAULT, 1, 0, "crash");
+    add_steady(&r, 0, 5000, 10);
+    for (uint64_t ms = 5000; ms < 6000; ms += 100) {
+        put(&r, 1, 4900, ms, CALL_ANSWERED);
+    }
+    put(&r, 1, 5000, 6000, CALL_ANSWERED);
+    add_steady(&r, 6000, 10000, 10);
+    const double *values = measure(&r)->values;
+    assert_near(values[MEASURE_PAUSE], 1100.0 * MS);
+    assert_near(values[MEASURE_DOWN], 0);
+}
+
 TEST(test_measure_overload_needs_real_nodes_that_are_slow_before_the_fault)
 {
     static const struct {
@@ -664,7 +718,7 @@ TEST(test_measure_pause_has_no_threshold_and_needs_probes)
         add_writes(&r, 5000, 5200);
         const double *values = measure(&r)->values;
         assert_near(values[MEASURE_DOWN], 0);
-        assert_true(probes ? values[MEASURE_PAUSE] == 300 * MS : isnan(values[MEASURE_PAUSE]));
+        assert_true(probes ? values[MEASURE_PAUSE] == 310 * MS : isnan(values[MEASURE_PAUSE]));
     }
 }
 
@@ -683,7 +737,7 @@ TEST(test_measure_old_write_splits_no_outage)
         put(&r, 2, 5010, 5720, CALL_ANSWERED);
         add_steady(&r, 5700, 10000, 10);
         const double *values = measure(&r)->values;
-        assert_near(values[MEASURE_PAUSE], 800.0 * MS);
+        assert_near(values[MEASURE_PAUSE], 720.0 * MS);
         assert_near(values[MEASURE_GAP], 800.0 * MS);
     }
 }
@@ -790,7 +844,7 @@ static bool ends_in_an_open_pause(uint64_t fault_ms, uint64_t mended_us)
     }
     r.faults.warm_up_us = 1000 * MS;
     const struct measured *m = measure(&r);
-    assert_near(m->values[MEASURE_PAUSE], 170.0 * MS);
+    assert_near(m->values[MEASURE_PAUSE], 270.0 * MS);
     return (m->unfinished & MEASURE_BIT(MEASURE_PAUSE)) != 0;
 }
 

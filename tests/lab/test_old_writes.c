@@ -41,7 +41,7 @@ static void expect_whole_outage(struct record *r)
     measure_record(r, &m);
     double outage_us = m.values[MEASURE_FIRST_COMMIT];
     assert_false(outage_us < m.values[MEASURE_ELECT]); /* It is NAN without an election. */
-    assert_in_range(m.values[MEASURE_PAUSE], outage_us, outage_us + LATENCY_US);
+    assert_in_range(m.values[MEASURE_PAUSE], outage_us, outage_us + 2 * LATENCY_US);
     assert_true(m.values[MEASURE_GAP] >= outage_us);
     assert_true((double) r->result.judged_gap_us >= outage_us);
 }

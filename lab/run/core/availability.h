@@ -88,12 +88,18 @@ void availability_update(struct availability *a);
 /* Notes that a step has done harm. For `sets_stage`, see fault_log.h. */
 void availability_fault_begins(struct availability *a, bool sets_stage);
 
+/* Returns whether the node can reach a majority, as the measures count it. */
+static inline bool availability_reaches(const struct availability *a, uint32_t node)
+{
+    return a->run->phase != PHASE_FAULTS || (a->reaching & 1U << node) != 0;
+}
+
 /* The end of the faults does not hasten a slow sync that has begun, so its node may refuse calls
  * for a while. Returns whether the node is in that time, with one election timeout to spare. */
 bool availability_in_last_sync(const struct availability *a, uint32_t node);
 
 /* A client's call that needs a quorum begins, and any call ends at `node`. The call must already be
- * in the run's call log, where this notes whether its node can reach a majority. */
+ * in the run's call log, where this notes whether it is stranded. */
 void availability_call(struct availability *a, uint32_t client, struct awaited_call call);
 void availability_call_ends(struct availability *a, uint32_t client, uint32_t node,
                             enum call_outcome outcome);

@@ -98,13 +98,14 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
         p->recovered = p->recovered || answer->err == OK;
         return;
     }
-    if (answer->err != OK) {
-        return;
-    }
     if (r->hooks->probes != NULL) {
         struct logged_call *call = call_log_newest(r->hooks->probes, index);
+        const uint8_t failure = answer->err == ERR_TIMEOUT ? CALL_TIMED_OUT : CALL_REFUSED;
         call->end_us = run_now(r);
-        call->outcome = CALL_ANSWERED;
+        call->outcome = answer->err == OK ? CALL_ANSWERED : failure;
+    }
+    if (answer->err != OK) {
+        return;
     }
     availability_probe_answered(r->availability, answer->node, sent_us);
     take_answer(p, answer->node, sent_us, true);
@@ -131,11 +132,16 @@ static void send_probe(struct probes *p, uint32_t node)
     ask_put_if(&r->request, &(struct ask_put_if) {.key = key, .value = key, .expected = key});
     p->sent_us[index] = run_now(r);
     if (r->hooks->probes != NULL && r->phase == PHASE_FAULTS) {
-        call_log_add(r->hooks->probes, &(struct logged_call) {.start_us = p->sent_us[index],
-                                                              .end_us = UINT64_MAX,
-                                                              .client = index,
-                                                              .kind = SCENARIO_OP_CAS,
-                                                              .writes = true});
+        const struct logged_call logged = {
+            .start_us = p->sent_us[index],
+            .end_us = UINT64_MAX,
+            .client = index,
+            .node = (uint8_t) node,
+            .kind = SCENARIO_OP_CAS,
+            .writes = true,
+            .had_majority = availability_reaches(r->availability, node),
+        };
+        call_log_add(r->hooks->probes, &logged);
     }
     const struct run_call call = {
         .client = RUN_PROBES_FIRST + index,
