@@ -50,10 +50,10 @@ def done(result):
     return result.stdout.decode()
 
 
-def same_words(page, c, *parts):
-    """Waits until the page has these parts, and says what `synod why` prints."""
+def same_words(page, c, *parts, fault=None):
+    """Waits until the page has these parts, and says what `synod why` prints. Only the page names the fault."""
     def same():
-        words = [line for line in page.text("#words").splitlines() if line]
+        words = [line for line in page.text("#words").splitlines() if line not in ("", f"Fault set by hand: {fault} Heal")]
         return all(part in "\n".join(words) for part in parts) and \
             words == c.cli("why").stdout.decode().splitlines()
     wait_for(same, f"the words of synod why, with {parts}")
@@ -121,7 +121,7 @@ def test_the_page_outlives_its_node_and_the_quorum():
                 count(page, "#picture .leader", 0)
                 count(page, f"#node-{last} button[aria-disabled=true]", 2)
                 click(page, f"#node-{last} button.kill")
-                page.find("#pressed", f"n{last} cannot stop")
+                page.find(f"#node-{last} .head + .pressed", f"n{last} cannot stop")
                 page.find("#about", f"read from n{last} at")
                 page.find("#about", "may be out of date")
                 page.find("#rows", "hello")
@@ -274,10 +274,12 @@ def test_keys_have_one_visible_spelling_and_one_large_value_stops_nothing():
         for key in "my key", " my key", "my key ", "my  key", r"C:\new\dir":
             c.put(key, "a  b ")
         c.put("large", "x" * 300_000)
+        c.put("json", json.dumps({"a": [1]}, indent=2) + "\n")
         with live(c, 1, DESK) as page:
             page.find("#rows", "large")
             rows = dict(page.js("return [...$('rows').children].map(li => li.cells.slice(0, 2).map(c => c.innerText));"))
             spelled = ["my key", r"\x20my key", r"my key\x20", r"my\x20\x20key", r"C:\\new\\dir"]
+            assert rows.pop("json") == '{ "a": [ 1 ] }'
             assert rows == {"large": "x" * 120 + "…"} | dict.fromkeys(spelled, r"a\x20\x20b\x20")
             page.find("#grid", r"C:\\new\\dir")
             c.put("my key", "changed")
@@ -380,6 +382,20 @@ def test_the_page_sets_shows_and_heals_faults():
             same_words(page, c, "nothing is wrong")
 
 
+def test_a_pause_of_all_nodes_draws_no_complaint():
+    with LocalCluster(nodes=2) as c:
+        c.command("up", "--detach")
+        with live(c, 1, DESK) as page:
+            page.expected = DEAD_NODE
+            page.find("#findings", "nothing is wrong")
+            for node in c.ids:
+                click(page, f"#targets label:nth-child({node}) input")
+            assert page.js("faults.press('PAUSE', 'pause NODES --for 5s'); return faults.pending;") is None
+            page.find("#verdict", "this view is stale")
+            page.find("#findings", "nothing is wrong")
+            assert page.text("#broke") == "That button runs 'synod cluster pause n1,n2 --for 5s'."
+
+
 def grid(page):
     """Returns the rows of the log's grid, with a text for each member."""
     return page.js("""return [...$('grid').rows].map(row => [...row.cells].flatMap(cell =>
@@ -392,9 +408,12 @@ def test_two_muted_nodes_of_three_leave_no_quorum():
         c.put("k", "v")
         c.command("cut", "n1,n2", "all")
         with live(c, 1, LAPTOP) as page:
-            same_words(page, c, "quorum: 1 of 3")
+            same_words(page, c, "quorum: 1 of 3", fault="cut n1,n2 -> all")
+            page.find("#words.bad")
             page.find("#about", "Without a quorum they may be out of date.")
             wait_for(lambda: grid(page)[0][1:] == [f"n{i} no quorum" for i in c.ids], "the remarks")
+            click(page, "#leases")
+            page.find("#about", "leases can be read only with a quorum")
 
 
 def test_the_grid_shows_an_open_entry_and_five_nodes_fit_a_laptop():
@@ -461,6 +480,13 @@ def test_the_login_is_on_the_first_screen_and_keys_go_with_their_role():
             assert page.js("return arguments[0].getBoundingClientRect().bottom < innerHeight;", page.find("#login"))
             login(page, "ada", "lovelace")
             page.find("#rows", "blue")
+            for typed, cause in ("other/", "any key with this prefix"), ("a", "all of these keys"):
+                page.js("document.querySelector('#search input').select();")
+                page.press(typed, Keys.ENTER)
+                page.find("#about", cause)
+            click(page, "#ranges button", "app/*")
+            page.find("#rows", "blue")
+            assert page.find("#search input").get_property("value") == "app/"
             done(synod("user", "revoke-role", "ada", "app", "--user", "root:s3cret", "--endpoints", c[1].endpoint))
             page.find("#about", "Your roles do not let you read any keys")
             assert "app/" not in page.text("#data")
@@ -478,7 +504,7 @@ def test_the_page_of_a_node_that_is_cut_off_links_to_another():
             page.find("#notation a")
             assert "cannot log in" not in page.text("#grid")
             click(page, "#node-1 .kill")
-            page.find("#pressed:has(a)", "Cannot stop n1: n1 is cut off")
+            page.find("#node-1 .pressed:has(a)", "Cannot stop n1: n1 is cut off")
             click(page, "#leases")
             page.find("#about", "n1 is cut off")
             assert page.find("#about a").get_attribute("href") in [f"http://{c[node].endpoint}/" for node in (2, 3)]
@@ -489,7 +515,7 @@ def test_the_page_of_a_node_that_is_cut_off_links_to_another():
             colours = page.js("return ['refusal', 'notation'].map(id => getComputedStyle($(id)).color);")
             assert colours[0] != colours[1]
             c.command("heal")
-            page.wait("!$('refusal').textContent && !$('pressed').textContent")
+            page.wait("!$('refusal').textContent && !document.querySelector('.pressed:not(:empty)')")
 
 
 def test_a_user_sees_its_keys_and_only_root_has_buttons():

@@ -78,10 +78,18 @@ async function loadKeys(session, {range, start}, before) {
     }
 }
 
+/**
+ * In a preview, indented lines such as those of JSON are joined by single spaces.
+ * @param {string} bytes
+ */
+function unindented(bytes) {
+    return /\n[ \t]/.test(bytes) ? bytes.replace(/\r?\n[ \t\r\n]*/g, ' ').replace(/ $/, '') : bytes;
+}
+
 function keyRow(session, listed, bare) {
     const value = bytesOf(listed.value);
     const preview = bare ? '…' : valueText(value).binary ? `binary, ${sizeText(value.length)}`
-                                                         : lineOf(value, 120);
+                                                         : lineOf(unindented(value), 120);
     async function open(div) {
         const request = {key: listed.key, serializable: true};
         const kv = bare ? (await session.call('kv/range', request)).kvs?.[0] : listed;
@@ -159,12 +167,27 @@ async function loadLeases(session, {text, start = 0}) {
             follows: ids.length <= FOLLOW_LEASES_MAX};
 }
 
+/**
+ * Says why the user may not list this range.
+ * @typedef {{begin: string, end: string}} KeyRange
+ * @param {Session} session
+ * @param {{range: KeyRange}} query
+ */
+function whyKeysAreDenied(session, {range}) {
+    /** @param {KeyRange} own */
+    const overlaps = own => (own.end === '' || range.begin < own.end) &&
+        (range.end === '' || own.begin < range.end);
+    return session.user?.ranges.some(overlaps)
+        ? 'Your roles do not let you read all of these keys. Choose from those that you may read.'
+        : 'Your roles do not let you read any key with this prefix.';
+}
+
 const TABS = {
-    keys: {load: loadKeys, label: 'Prefix', hint: '\\xNN is a byte',
-           denied: 'Your roles do not let you read all of these keys. Enter a longer prefix.'},
+    keys: {load: loadKeys, label: 'Prefix', hint: '\\xNN is a byte', denied: whyKeysAreDenied},
     watches: {load: loadWatches},
     leases: {load: loadLeases, label: 'Id', hint: 'all leases',
-             denied: 'Only a user who may read the keys of all leases can list them. Enter an id.'},
+             denied: () => 'Only a user who may read the keys of all leases can list them. ' +
+                           'Enter an id.'},
 };
 
 class Browser {
@@ -216,7 +239,11 @@ class Browser {
         $('ranges').replaceChildren(...ranges.length > 0 ? ['You may read'] : []);
         for (const range of ranges.slice(0, RANGES_SHOWN)) {
             const button = el($('ranges'), 'button', rangeText(range));
-            onPress(button, () => this.show({text: '', range}));
+            onPress(button, () => {
+                const isPrefix = range.end === prefixEnd(range.begin);
+                search.elements.text.value = isPrefix ? lineOf(range.begin, Infinity) : '';
+                this.show({text: '', range});
+            });
         }
         this.show(query ?? {text: '', range: ranges[0] ?? {begin: '', end: ''}}, later);
     }
@@ -246,7 +273,7 @@ class Browser {
         } catch (error) {
             page = {rows: [], follows: ![DENIED, INVALID, TOO_LARGE].includes(error.code),
                     elsewhere: this.session.elsewhere,
-                    about: error.code === DENIED && tab.denied ||
+                    about: error.code === DENIED && tab.denied?.(this.session, this.query) ||
                         `Unavailable: ${error.message}.`};
         }
         if (load !== this.loads) return;

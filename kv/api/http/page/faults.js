@@ -79,7 +79,11 @@ class Faults {
         const command = `'synod cluster ${words.replace('NODES', () => names)}'`;
         const repeats = this.isInForce(action, members);
         const changes = action === 'HEAL' ? this.active !== '' : !repeats;
-        this.pending = changes ? {command, before: this.active, until: Date.now() + PRESS_MS} : null;
+        /* If all nodes pause, none is left to report the fault. */
+        const unseen = action === 'PAUSE' &&
+            this.nodeList.agents.every(e => e.late || members.includes(e.id));
+        const until = Date.now() + PRESS_MS;
+        this.pending = changes && !unseen ? {command, before: this.active, until} : null;
         const remark = repeats ? ' That fault is in force already.' : '';
         say($('broke'), `That button runs ${command}.${remark}`);
         try {

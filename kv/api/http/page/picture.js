@@ -144,26 +144,42 @@ class NodeList {
         return others.find(e => !e.late) ?? others[0];
     }
 
+    /**
+     * Says the text beside the buttons of this node, and takes away what the others say.
+     * @param {number} id
+     * @param {string} text
+     * @param {string} [origin] - of a page to link to
+     */
+    tell(id, text, origin) {
+        for (const {itemId, parts} of $('nodes').children) {
+            if (itemId === id) {
+                sayWithLink(parts.note, text, origin);
+            } else {
+                say(parts.note, '');
+            }
+        }
+    }
+
     async press(id, action) {
         const at = this.agentFor(id);
         const verb = action === 'START' ? 'start' : 'stop', name = this.cluster.nameOf(id);
         if (this.pressed.has(id)) return;
         if (!at && this.session.elsewhere) {
-            return sayWithLink($('pressed'), `Cannot ${verb} ${name}: ${this.session.cutOff}.`,
-                               this.session.elsewhere);
+            return this.tell(id, `Cannot ${verb} ${name}: ${this.session.cutOff}.`,
+                             this.session.elsewhere);
         }
         if (!at && verb === 'stop') {
-            return say($('pressed'), `${name} cannot stop: no other node could restart it.`);
+            return this.tell(id, `${name} cannot stop: no other node could restart it.`);
         }
         this.pressed.set(id, {verb, until: Date.now() + PRESS_MS});
         const flag = action === 'KILL' ? ' --kill' : '';
-        say($('pressed'), `That button runs 'synod cluster ${verb} ${name}${flag}'.`);
+        this.tell(id, `That button runs 'synod cluster ${verb} ${name}${flag}'.`);
         this.draw();
         try {
             await this.session.call('live/process', {member: id, action}, {at});
         } catch (error) {
             this.pressed.delete(id);
-            say($('pressed'), `Cannot ${verb} ${name}: ${error.message}.`);
+            this.tell(id, `Cannot ${verb} ${name}: ${error.message}.`);
         }
     }
 
@@ -172,8 +188,8 @@ class NodeList {
         const {verb, until} = this.pressed.get(id) ?? {};
         const done = verb === 'start' ? !!this.cluster.endpoint(id) : !exists(this.cluster, id);
         if (verb && !done && Date.now() > until) {
-            say($('pressed'), `${this.cluster.nameOf(id)} did not ${verb}. ` +
-                              `'synod cluster ${verb} ${this.cluster.nameOf(id)}' says why.`);
+            this.tell(id, `${this.cluster.nameOf(id)} did not ${verb}. ` +
+                          `'synod cluster ${verb} ${this.cluster.nameOf(id)}' says why.`);
         }
         if (done || Date.now() > until) this.pressed.delete(id);
         return this.pressed.get(id)?.verb;
@@ -181,9 +197,10 @@ class NodeList {
 
     make({id}) {
         const li = el(null, 'li', '', {id: `node-${id}`}), head = el(li, 'div.head');
+        const note = el(li, 'p.note.pressed', '', {role: 'status'});
         const role = el(li, 'p.role.dim'), bar = el(li, 'div.bar');
         li.parts = {
-            name: el(head, 'b'), role, figures: el(li, 'p.figures'),
+            name: el(head, 'b'), note, role, figures: el(li, 'p.figures'),
             trips: el(li, 'p.trips.dim'),
             kill: el(head, 'button.kill', 'Kill', {title: 'Kill it immediately, as a crash would'}),
             power: el(head, 'button.power'),
@@ -214,12 +231,12 @@ class NodeList {
         const lowest = Math.min(to, ...indexes);
         const from = Math.max(0, lowest - Math.max(10, Math.ceil((to - lowest) / 3)));
         say($('window'), indexes.length > 0 ? `Entries ${whole(from + 1)} to ${whole(to)}:` : '');
-        if ($('pressed').querySelector('a') && !this.session.elsewhere) say($('pressed'), '');
         say($('ballots'), ballotNote(cluster.view));
         fill($('nodes'), cluster.members, m => m.id, m => this.make(m), (li, m) => {
             const view = cluster.endpoint(m.id)?.view, log = logs.get(m.id), parts = li.parts;
             const epoch = view && (view.known.engine === 'raft' ? 'term ' : 'ballot ') + view.epoch;
             li.className = view ? '' : 'silent';
+            if (parts.note.querySelector('a') && !this.session.elsewhere) say(parts.note, '');
             say(parts.name, cluster.nameOf(m.id));
             say(parts.role, [roleOf(cluster, m), epoch].filter(Boolean).join(' · '));
             for (const [kind, bar] of parts.bars) {
