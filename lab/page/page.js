@@ -35,8 +35,24 @@ function prose(text) {
     return text.replace(/(\d) (?=(%|s|ms|µs|us|B|KiB|MiB|bytes|min)(?!\w))/g, "$1\u00a0");
 }
 
+/**
+ * Appends text in which words between backticks are code, and returns the element.
+ * @param {Element} element
+ * @param {string} text
+ */
+function appendProse(element, text) {
+    text.split(/`([^`]+)`/).forEach((part, i) => {
+        if (i % 2 === 1) {
+            add(element, "code", {}, part);
+        } else {
+            element.append(prose(part));
+        }
+    });
+    return element;
+}
+
 function addProse(parent, text, style) {
-    return add(parent, "p", {class: style}, prose(text));
+    return appendProse(add(parent, "p", {class: style}), text);
 }
 
 /* A fold. `fill` gets its inside when it opens for the first time; `show()` opens it at once. */

@@ -107,7 +107,7 @@ function drawFigure(parent, part) {
     const chart = part.kind !== "table" && part.kind !== "run";
     const figure = add(parent, "figure", {class: chart ? "chart" : part.kind});
     const caption = add(figure, "figcaption");
-    add(caption, "span", {}, part.title);
+    appendProse(add(caption, "span"), part.title);
     Object.entries(filesOf(part)).forEach(([end, text]) =>
         addDownload(caption, part.file, end, text));
     const body = add(figure, "div");

@@ -21,7 +21,7 @@ FAULTS = {"cut": "at 2s isolate leader for 1s\n",
 ENGINES = ["paxos", "multipaxos", "raft"]
 TITLES = ["Basic Paxos", "Multi-Paxos", "Raft"]
 
-# What is wrong with any page: headings, ids, links, classes, and what leaves its column.
+# What is wrong with any page: headings, ids, links, classes, raw backticks, and what leaves its column.
 FLAWS = """
     const all = selector => [...document.querySelectorAll(selector)];
     const style = document.querySelector('style').textContent;
@@ -35,6 +35,7 @@ FLAWS = """
         ...[...all('[id]').filter(e => document.getElementById(e.id) !== e),
             ...all('a').filter(a => !document.getElementById(a.getAttribute('href').slice(1))),
             ...all('[class]').filter(e => [...e.classList].some(c => !new RegExp(`\\\\.${c}\\\\b`).test(style))),
+            ...all('p, figcaption, th, td, summary').filter(e => e.textContent.includes('`')),
             ...all('th, td, text').filter(e => out(e, e.closest('figure'))),
         ].map(e => e.outerHTML.slice(0, 200))];"""
 
@@ -137,6 +138,34 @@ def test_the_wait_for_the_timeout_is_that_of_the_timeline():
     for run in (cell["typical"] for cell in crash["engines"][1:]):
         began = float(re.findall(r"election began at ([\d.]+)s", str(run["timeline"]))[-1])
         assert abs(2 + run["timeout_wait_us"] / 1e6 - began) < 0.001, run
+
+
+def test_of_two_cuts_the_wait_is_that_of_the_longest_pause_and_notes_have_code():
+    cuts = "# The leader is cut off by `isolate`.\n" + SHORT + "at 1500ms isolate leader for 1s\nat 3s isolate leader for 1s\n"
+    expect(sim("compare", write("cuts.fault", cuts), "-e", "raft", "--trials", 1, "-o", path("cuts")), GREEN)
+    timeline = load("cuts")["scripts"][0]["engines"][0]["typical"]["timeline"]
+    _, ends = max((int(pause[1]), at) for at, text in timeline if (pause := re.match(r"a pause of (\d+)ms", text)))
+    began = float(re.findall(r"election began at ([\d.]+)s", str([line for line in timeline if line[0] <= ends]))[-1])
+    with view(path("cuts.html")) as page:
+        said = page.find("p", "in the longest pause").text
+        assert abs((3 if began > 3 else 1.5) + int(re.search(r"after (\d+)\sms", said)[1]) / 1000 - began) < 0.002
+        page.find("p code", "isolate")
+        check(page, load("cuts"))
+
+
+def test_a_baseline_is_explained_at_the_top_and_charts_say_when_they_lack_it():
+    command = "compare", "crash-and-partition", "-e", "raft", "--trials", 2
+    expect(sim(*command, "-o", path("before")), GREEN)
+    expect(sim(*command, "--baseline", path("before.json"), "-o", path("after")), GREEN)
+    with view(path("after.html")) as page:
+        assert "The baseline is raft in" in page.text("header") and "baseline is raft" not in page.text("main")
+        page.click("summary", "Distributions")
+        page.find("figcaption", "Longest gap")
+        charts = check(page, load("after"))
+        assert len(charts) == 5
+        for chart in charts:
+            is_drawn = any(series["name"] == "baseline" for series in chart["series"])
+            assert is_drawn != chart["about"].endswith("The baseline is not drawn."), chart["title"]
 
 
 def test_a_first_commit_does_not_pass_for_the_recovery_of_a_run_that_stalled():
