@@ -147,6 +147,15 @@ void api_answer(struct api_call *call, struct Api__ResponseHeader *header,
 void api_finish(struct api_call *call, int status, const char *text)
 {
     struct api_connection *c = call->connection;
+    const struct api_stream_ops *ops = call->method->stream;
+    char advice[512];
+    if (status == GRPC_UNAVAILABLE && ops != NULL && ops->fallback != NULL && !call->answering) {
+        (void) snprintf(advice, sizeof advice,
+                        REFUSAL_OWN "this node cannot stream now; retry with %s: %s", ops->fallback,
+                        text); /* a longer text is cut */
+        status = GRPC_UNIMPLEMENTED;
+        text = advice;
+    }
     if (status != GRPC_OK) {
         DIAG_AT(DIAG_LEVEL_DEBUG, "%s failed with %s: %s", call->method->path,
                 grpc_status_name(status), text);

@@ -34,6 +34,10 @@ struct api_stream_ops {
     size_t state_size; /* the size of api_call.state */
     bool requests; /* `execute` gets any number of requests, and the half-close wakes the call */
     bool finite;   /* the stream ends by itself, so a node that stops waits for it */
+    /* The name of a method that gives the same answer, or NULL. etcd's client retries no stream,
+     * but Kubernetes falls back to that method if the first answer is Unimplemented. So until
+     * api_call.answering is set, that status takes the place of Unavailable. */
+    const char *fallback;
     /* Runs after api_wake, whether or not the client reads. It may end the call; an error does. */
     int (*work)(struct api_call *call);
     /*
@@ -105,6 +109,7 @@ struct api_call {
     uint8_t tag;           /* the enum request_tag of `message` */
     bool needs_leader;     /* the client has sent the metadata "hasleader" */
     bool takes_results;    /* `answer` takes over the result of each reply */
+    bool answering;        /* see api_stream_ops.fallback */
     bool half_closed;      /* the last request has come */
     bool submitted;        /* the replica owes an answer */
     bool read;             /* the request only reads */

@@ -20,6 +20,11 @@ void state_stream_above(struct state *s, size_t size)
     s->stream_bytes = size;
 }
 
+void state_stream_check_rows(struct state *s, bool on)
+{
+    s->stream_checks = on;
+}
+
 uint32_t state_stream_gaps(const struct state_result *res, const struct pb_gap **ret_gaps)
 {
     const struct result *r = container_of(res, struct result, pub);

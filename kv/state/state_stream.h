@@ -18,6 +18,10 @@ struct pb_gap;
  * a TAG_RANGE_PAGE that sorts or filters. A new state has the size 0, and streams nothing. */
 void state_stream_above(struct state *s, size_t size);
 
+/* While this is on, a streamed result also reads its values when it measures them. So a damaged row
+ * fails the call before its response begins, when a client can still try another node. */
+void state_stream_check_rows(struct state *s, bool on);
+
 /* Returns the size of the rows that the result is missing, as far as the index knows it. */
 uint64_t state_result_missing_bytes(const struct state_result *pub);
 

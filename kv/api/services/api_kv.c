@@ -2,6 +2,7 @@
  * api_kv.c - etcdserverpb.KV: Range, RangeStream, Put, DeleteRange, Txn, Compact.
  */
 #include "kv/api/api_call.h"
+#include "kv/replica/replica_damage.h"
 #include "kv/state/state_stream.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -62,6 +63,7 @@ static void pager_send(struct api_call *call, const struct replica_reply *reply)
     api__range_stream_response__init(&p->response);
     p->response.range_response = page;
     p->reading = false;
+    call->answering = true;
     api_wake(call);
     if (api_is_large(call->api, reply->result)) {
         p->large = api_large_new_take(call, reply->result, &p->response.base);
@@ -131,6 +133,12 @@ static int range_stream(struct api_call *call, const struct ProtobufCMessage *no
         api_finish(call, GRPC_UNIMPLEMENTED, "RangeStream does not support revision filters");
         return OK;
     }
+    /* No client can recover if a later page meets the damage. */
+    const struct replica *replica = api_replica(call->api);
+    if (replica_damage(replica)->state.kind != TROUBLE_NONE &&
+        replica_disk_status(replica)->sound_peer) {
+        return ERR_UNREADABLE;
+    }
     call->takes_results = true;
     p->range = *r;
     p->range.base.n_unknown_fields = 0; /* they lie in the arena */
@@ -143,6 +151,7 @@ static int range_stream(struct api_call *call, const struct ProtobufCMessage *no
 static const struct api_stream_ops pager_ops = {
     .state_size = sizeof(struct pager),
     .finite = true,
+    .fallback = "Range",
     .work = pager_work,
     .pull = pager_pull,
     .release = pager_release,

@@ -1,6 +1,8 @@
 /* damage_judge.c - turns findings and the peers' gossip into one order for the driver. */
 #include "kv/replica/storage/damage_judge.h"
 
+#include "kv/state/state_stream.h"
+
 enum {
     SECOND_US = 1000 * 1000,
     FILE_WAIT_US = 5 * SECOND_US,  /* A file may come back, and a pass may disprove a load. */
@@ -37,6 +39,7 @@ static void set_replaceable(struct damage_judge *j, bool replaceable)
 static void update_flaws(struct damage_judge *j)
 {
     uint8_t flaws = damage_bits(&j->status);
+    state_stream_check_rows(j->ctx->state, (flaws & DAMAGE_STATE) != 0);
     if (flaws != 0 && j->asks) {
         flaws |= DAMAGE_LOG; /* A node that will wait for a person takes its log away, too. */
     }
