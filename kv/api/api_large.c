@@ -190,6 +190,9 @@ bool api_is_large(const struct api *a, const struct state_result *result)
 
 void api_answer_large_take(struct api_call *call, struct state_result *result)
 {
+    if (!call->read) {
+        call->timeout_us = UINT64_MAX; /* Its client would repeat a write that the deadline ends. */
+    }
     api_stream_open(call, &unary_ops);
     ((struct unary *) call->state)->large = api_large_new_take(call, result, result->response);
 }

@@ -173,9 +173,6 @@ static void time_out(struct api_stream *s)
         api_fail(call, ERR_TIMEOUT); /* it may have written: see api_error.h */
         return;
     }
-    if (call->wrote) {
-        return; /* The response goes on, because the client would repeat the write (api_error.h). */
-    }
     if (api_stream_half_sent(s)) {
         api_wire_cancel(call->connection, call->grpc_call);
     }

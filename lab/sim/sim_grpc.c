@@ -37,6 +37,7 @@ struct pipe_call {
     struct pipe_client *client;
     uint32_t id;
     uint8_t tag;
+    bool writes;     /* the request can change something, even if it turns out not to */
     uint32_t number; /* of the run's client, or of the flood's put */
     int64_t floor;   /* see flood_model_listed */
     struct blob *answer;
@@ -154,11 +155,10 @@ static void load_failed(struct sim_grpc *g, const struct pipe_call *call, int er
 static void judge_end(struct sim_grpc *g, const struct pipe_call *call, int status,
                       struct bytes text)
 {
-    /* A node resets a call that has only read if its deadline passes inside the response. Only the
+    /* A node resets a call that can only read if its deadline passes inside the response. Only the
      * run's clients set deadlines. */
-    const bool may_only_read = call->tag == TAG_RANGE || call->tag == TAG_TXN;
     const bool reset =
-        status == GRPC_CANCELED && may_only_read && call->client->role == CLIENT_OF_RUN;
+        status == GRPC_CANCELED && !call->writes && call->client->role == CLIENT_OF_RUN;
     const int err = reset ? ERR_TIMEOUT : error_of(status, text);
     const void *response = err == OK ? decode(g->sim, call->tag, call->answer) : NULL;
     if (err == ERR_MALFORMED) {
@@ -464,6 +464,7 @@ void sim_grpc_call(struct sim_grpc *g, const struct run_call *call)
         return;
     }
     own->number = call->client;
+    own->writes = call->writes;
     send_take(own, blob_copy(call->request));
     sim_clients_wake(g->sim, g->sim->now_us);
 }
