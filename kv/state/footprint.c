@@ -21,6 +21,7 @@ enum {
     KEYS_PER_SAMPLE = 16,
     DECODE_CHUNK = 4096,
     DECODE_MAX = 1 << 30,
+    PUT_BYTES_MIN = 8, /* what a put with a lease takes in a transaction, beside its key */
 };
 
 uint64_t footprint_of_state(const struct state *s)
@@ -116,10 +117,14 @@ static uint64_t of_txn(const struct state *s, const Api__TxnRequest *txn)
     return u64_max(branches[0], branches[1]);
 }
 
+static uint64_t of_expiry(const struct lease *lease)
+{
+    return lease == NULL ? 0 : lease->keys.bytes + (uint64_t) lease->keys.count * TOMBSTONE_BYTES;
+}
+
 static uint64_t of_revoke(const struct state *s, const Api__LeaseRevokeRequest *r)
 {
-    const struct lease *lease = lease_find(s->leases, r->id);
-    return lease == NULL ? 0 : lease->keys.bytes + (uint64_t) lease->keys.count * TOMBSTONE_BYTES;
+    return of_expiry(lease_find(s->leases, r->id));
 }
 
 uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes request)
@@ -142,6 +147,77 @@ uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes r
     return footprint_may_rewrite(tag, request) ? bytes
                                                : u64_min(bytes, footprint_of_deleting_all(s));
 }
+
+/* Leases that grow. */
+
+/* The largest lease that gains keys, and what those add to its expiry. */
+struct growth {
+    const struct lease *lease;
+    uint64_t bytes;
+};
+
+static uint64_t growth_total(struct growth g)
+{
+    return of_expiry(g.lease) + g.bytes;
+}
+
+static struct growth growth_of_put(const struct state *s, const Api__PutRequest *r)
+{
+    const struct lease *lease = r->lease == 0 ? NULL : lease_find(s->leases, r->lease);
+    struct index_item old;
+    if (lease == NULL || (index_get(s->mvcc->index, PB_BYTES(r->key), INDEX_LATEST, &old) &&
+                          old.lease == r->lease)) {
+        return (struct growth) {};
+    }
+    return (struct growth) {lease, TOMBSTONE_BYTES + r->key.len};
+}
+
+/* The recursion is as deep as transactions nest, which mvcc_check_txn bounds. */
+static struct growth growth_of_txn(const struct state *s, const Api__TxnRequest *txn)
+{
+    struct growth branches[2] = {};
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const bool success = i < txn->n_success;
+        const Api__RequestOp *op = success ? txn->success[i] : txn->failure[i - txn->n_success];
+        struct growth *all = &branches[success];
+        struct growth one = {};
+        if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            one = growth_of_put(s, op->request_put);
+        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            one = growth_of_txn(s, op->request_txn);
+        }
+        if (one.lease == all->lease) {
+            all->bytes += one.bytes;
+        } else if (growth_total(one) > growth_total(*all)) {
+            *all = one;
+        }
+    }
+    return branches[growth_total(branches[1]) > growth_total(branches[0])];
+}
+
+bool footprint_overfills_lease(const struct state *s, uint8_t tag, struct bytes request,
+                               uint64_t max)
+{
+    const struct leases *t = s->leases;
+    const uint64_t keys = u64_min(t->keys_count, t->peak_count) + 1 +
+                          (tag == TAG_TXN ? request.size / PUT_BYTES_MIN : 0);
+    if ((tag != TAG_PUT && tag != TAG_TXN) ||
+        t->peak_bytes + request.size + keys * TOMBSTONE_BYTES <= max) {
+        return false; /* the usual case, which needs no decoding */
+    }
+    struct arena arena;
+    struct request decoded;
+    struct growth growth = {};
+    arena_init(&arena, DECODE_CHUNK, DECODE_MAX);
+    if (request_decode(tag, request, UINT32_MAX, &arena, &decoded) == OK) {
+        const void *message = decoded.message;
+        growth = tag == TAG_PUT ? growth_of_put(s, message) : growth_of_txn(s, message);
+    }
+    arena_release(&arena);
+    return growth_total(growth) > max;
+}
+
+/* The value cache. */
 
 void footprint_limit_cache(struct state *s, uint64_t bytes)
 {

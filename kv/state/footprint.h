@@ -31,6 +31,11 @@ bool footprint_may_rewrite(uint8_t tag, struct bytes request);
  * transaction counts with its larger branch. Each range takes logarithmic time. */
 uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes request);
 
+/* Whether a command would add keys to a lease, whose expiry then needs more than `max`. Only the
+ * largest lease that gains keys is judged, and a transaction counts with its larger branch. */
+bool footprint_overfills_lease(const struct state *s, uint8_t tag, struct bytes request,
+                               uint64_t max);
+
 /* Limits the cache of values to this size, or to that of the state's options if that is lower. The
  * surplus goes in the steps of state_work. */
 void footprint_limit_cache(struct state *s, uint64_t bytes);

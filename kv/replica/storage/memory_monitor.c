@@ -38,6 +38,13 @@ static uint64_t lowest_limit(const struct memory_monitor *m)
     return lowest;
 }
 
+/* Returns how much a full node with this limit has left for the expiry of a lease. */
+static uint64_t expiry_max(uint64_t limit)
+{
+    const uint64_t full = memory_plan_state_max(limit);
+    return u64_max(memory_plan_state_and_changes_max(limit), full + CHANGES_BYTES_MIN) - full;
+}
+
 void memory_monitor_run(struct memory_monitor *m)
 {
     m->state_bytes = footprint_of_state(m->ctx->state);
@@ -64,10 +71,15 @@ bool memory_monitor_full(const struct memory_monitor *m, bool alarm)
 bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_args *args)
 {
     const bool is_put = args->tag == TAG_PUT;
+    const uint64_t limit = lowest_limit(m);
+    if (limit != UINT64_MAX &&
+        footprint_overfills_lease(m->ctx->state, args->tag, args->request, expiry_max(limit))) {
+        return false;
+    }
     if (is_put && !footprint_may_rewrite(args->tag, args->request)) {
         return true;
     }
-    const uint64_t max = changes_max(m, lowest_limit(m));
+    const uint64_t max = changes_max(m, limit);
     if (!is_put && footprint_of_deleting_all(m->ctx->state) <= max &&
         (max >= AMPLE_BYTES || !footprint_may_rewrite(args->tag, args->request))) {
         return true; /* the usual case, which needs no decoding */

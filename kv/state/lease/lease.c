@@ -111,6 +111,8 @@ void lease_attach(struct state *s, int64_t id, struct bytes key)
         lease_keys_add(&lease->keys, key);
         key_listings_tell(s, id, key);
         s->leases->keys_count++;
+        s->leases->peak_count = u64_max(s->leases->peak_count, lease->keys.count);
+        s->leases->peak_bytes = u64_max(s->leases->peak_bytes, lease->keys.bytes);
         lease->writer = lease->writer == auth_writer(s) ? lease->writer : 0;
     }
 }

@@ -52,6 +52,8 @@ struct leases {
     uint64_t renewal;       /* the last number given; it never repeats, though an id may */
     uint64_t expiries;
     uint64_t keys_count;  /* how many keys have a lease */
+    uint64_t peak_count;  /* no lease has ever had more keys than this */
+    uint64_t peak_bytes;  /* the keys of no lease have ever had a larger total size than this */
     uint64_t all_doubted; /* see lease_outlook.c */
 
     struct list all; /* in the order in which this process got them */

@@ -50,20 +50,37 @@ static void gossip_round(void)
     choose_all();
 }
 
-static void start_full(void)
+static struct bytes large_key(int number)
 {
-    static char key[KEY_SIZE];
-    node.options.memory_limit = LIMIT;
+    static char keys[KEYS_MAX][KEY_SIZE];
+    (void) snprintf(keys[number], KEY_SIZE, "%02d", number);
+    return bytes_of(keys[number], KEY_SIZE);
+}
+
+static void set_limit(uint64_t limit)
+{
+    node.options.memory_limit = limit;
+    replica_reload(node.replica, &node.options);
+    gossip_round();
+}
+
+/* The lease gets its keys before the node has a limit, which might refuse them. */
+static void start_with_lease(int keys)
+{
     node.options.gossip_us = 100000;
     node.options.flush_us = 1000;
     node_start_leading();
     gossip_round();
     write_now(API_GRANT(LEASE, 1000));
-    for (int i = 0; i < KEYS_MAX; i++) {
-        (void) snprintf(key, sizeof key, "%02d", i);
-        write_now(API_PUT(bytes_of(key, sizeof key), "", .lease = LEASE));
+    for (int i = 0; i < keys; i++) {
+        write_now(API_PUT(large_key(i), "", .lease = LEASE));
     }
-    gossip_round();
+    set_limit(LIMIT);
+}
+
+static void start_full(void)
+{
+    start_with_lease(KEYS_MAX);
     assert_int_equal(offer(API_PUT("a", ""), 0), ERR_NO_SPACE_QUOTA);
 }
 
@@ -142,12 +159,46 @@ TEST(test_replica_memory_deletes_that_fit_only_one_by_one_wait_for_the_disk)
 TEST(test_replica_memory_reload_turns_the_alarm_and_the_refusal_off)
 {
     start_full();
-    node.options.memory_limit = 0;
-    replica_reload(node.replica, &node.options);
-    gossip_round();
+    set_limit(0);
     assert_int_equal(node_status().alarms_count, 0);
+    write_now(API_PUT("1", "", .lease = LEASE));
     write_now(DELETE("0", "9"));
     assert_int_equal(node_status().keys, 0);
+}
+
+#define LEASED(number) API_PUT(large_key(number), "", .lease = LEASE)
+
+TEST(test_replica_memory_only_a_put_that_makes_a_lease_too_large_is_refused)
+{
+    enum { FITTING = (1 << 20) / KEY_SIZE };
+    start_with_lease(FITTING - 1);
+    write_now(API_GRANT(LEASE + 1, 1000));
+    Api__RequestOp *other = API_OP(API_PUT(large_key(30), "", .lease = LEASE + 1));
+    Api__RequestOp *nested = API_OP(API_TXN(API_THEN(API_OP(LEASED(31)))));
+    assert_int_equal(offer(API_TXN(API_ELSE(other, API_OP(LEASED(32)), nested)), 0), ERR_TOO_LARGE);
+    write_now(API_TXN(API_THEN(other, API_OP(LEASED(32))), API_ELSE(nested)));
+    assert_int_equal(offer(LEASED(33), 0), ERR_TOO_LARGE);
+    assert_int_equal(offer(LEASED(30), 0), ERR_TOO_LARGE); /* it would change its lease */
+    assert_ok(offer(LEASED(33), SESSION_CLIENT_BIT | 1));
+    choose_all();
+    assert_int_equal(node.replies[node.replies_count - 1].err, ERR_TOO_LARGE);
+    write_now(LEASED(32));
+    write_now(API_PUT(large_key(33), ""));
+    gossip_round();
+    assert_int_equal(node_status().alarms_count, 0);
+    write_now(API_REVOKE(LEASE));
+    assert_int_equal(node_status().keys, 2);
+}
+
+TEST(test_replica_memory_lease_that_is_too_large_already_keeps_working)
+{
+    start_with_lease(30);
+    assert_ok(node_restart());
+    node_lead(NODE_SELF);
+    gossip_round();
+    assert_int_equal(offer(API_PUT("a", "", .lease = LEASE), 0), ERR_TOO_LARGE);
+    write_now(LEASED(0));
+    write_now(API_PUT(large_key(1), "", .ignore_lease = true));
 }
 
 static void start_planned(uint64_t limit)
