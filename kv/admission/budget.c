@@ -13,6 +13,7 @@ struct budget budget_plan(size_t total)
                        .waiting = total / 4,
                        .answers = total / 4,
                        .output = total / 32,
+                       .writes = total / 2,
                        .results = total / 4,
                        .events = total / 4};
     const size_t planned = b.partial + b.turns + b.waiting + b.answers + b.output;

@@ -17,7 +17,8 @@ struct budget {
     size_t answers; /* encoded answers; once the connections cost this much, most are streamed */
     size_t output;  /* the output buffers of connections with streams */
 
-    /* The replica keeps these two pools beside the total. */
+    /* The replica keeps these three pools beside the total. */
+    size_t writes;  /* the results of writes, at the most that they may take (result_gate.h) */
     size_t results; /* large answers that are being collected or streamed */
     size_t events;  /* unread events of watchers */
 };

@@ -30,6 +30,7 @@ enum fair_lane {
     FAIR_DELETE,  /* small deletes and revocations, which are the way out of a full node */
     FAIR_CONTROL, /* small calls of CLASS_CONTROL */
     FAIR_UPLOAD,  /* large requests that wait at the read_gate */
+    FAIR_RESULT,  /* connections with writes that wait at the result_gate */
     FAIR_LANES,
 };
 

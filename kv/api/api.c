@@ -62,6 +62,7 @@ struct api *api_new(const struct api_options *options, struct replica *replica)
     list_init(&a->dirty);
     stream_set_init(&a->streams);
     api_share_init(a);
+    api_results_init(a);
     token_cache_init(&a->tokens, options->seed);
     password_queue_init(&a->services.passwords);
     list_init(&a->services.renewing);
@@ -162,6 +163,7 @@ void api_work(struct api *a)
     for (struct gate_entry *e; (e = read_gate_inflate(&a->share.gate, &err)) != NULL;) {
         api_connection_took(container_of(e, struct api_connection, gate), err);
     }
+    api_results_work(a);
     api_share_work(a, api_reply);
     read_gate_work(&a->share.gate, a->node.clock_us);
     if (read_gate_overdrawn(&a->share.gate)) {
@@ -178,5 +180,6 @@ void api_work(struct api *a)
 
 uint64_t api_deadline(const struct api *a)
 {
-    return u64_min(api_share_deadline(a), api_streams_deadline(a));
+    const uint64_t calls_us = u64_min(api_share_deadline(a), api_results_deadline(a));
+    return u64_min(calls_us, api_streams_deadline(a));
 }

@@ -280,7 +280,7 @@ enum api_connection_use {
 enum api_connection_use api_connection_use(const struct api_connection *c);
 
 /* If all connections cost more than bytes_max, returns the dearest one of the client that costs
- * most: close it and ask again. Otherwise returns NULL. */
+ * most: close it and ask again. Otherwise returns one that result_gate_evicts, or NULL. */
 struct api_connection *api_greediest(struct api *a);
 
 /* Hands an answer of the replica to its call; takes the result over. A call that is gone is fine.

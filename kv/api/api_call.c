@@ -112,6 +112,9 @@ void api_call_free(struct api_call *call, int status)
     } else if (call->read && list_node_linked(&call->node)) { /* it waits for its turn */
         api_slow_end(call, &(struct stages) {.stage = STAGE_QUEUE}, ERR_CLOSED);
     }
+    if (call->share.result.account != NULL) {
+        result_gate_leave(&a->share.results, &call->share.result);
+    }
     /* The stream may live on until the client has read our status; it must not find us then. */
     api_wire_set_user(call->connection, call->grpc_call, NULL);
     if (list_node_linked(&call->node)) {

@@ -191,6 +191,7 @@ struct bytes api_connection_output(struct api_connection *c)
     struct http1_request request;
     struct bytes out;
     api_reads_resume(c);
+    api_results_resume(c);
     if (c->protocol == HTTP_2) {
         grpc_set_chunk(c->grpc, chunk_size(c));
         do {
@@ -221,6 +222,7 @@ void api_connection_sent(struct api_connection *c, size_t size)
         grpc_sent(c->grpc, size);
     } else {
         http1_sent(&c->http1);
+        api_results_progress(c);
     }
     if (size >= PROGRESS_BYTES) {
         api_connection_refresh(c);

@@ -176,11 +176,13 @@ static const struct api_stream_ops unary_ops = {
 };
 
 /* The size from which an answer is large. An encoded answer waits in memory for its client, and a
- * streamed one does not. */
+ * streamed one does not. Writes reserve no memory for values, so they share the pool. */
 static size_t large_size(const struct api *a)
 {
     const size_t pool = a->share.budget.answers;
-    return a->bytes > pool ? LARGE_SHORT_BYTES : u64_min(LARGE_BYTES, pool / 4);
+    const size_t share = pool / u64_max(4, a->share.results.count);
+    return a->bytes > pool ? LARGE_SHORT_BYTES
+                           : u64_min(LARGE_BYTES, u64_max(share, LARGE_SHORT_BYTES));
 }
 
 bool api_is_large(const struct api *a, const struct state_result *result)
@@ -192,6 +194,9 @@ void api_answer_large_take(struct api_call *call, struct state_result *result)
 {
     if (!call->read) {
         call->timeout_us = UINT64_MAX; /* Its client would repeat a write that the deadline ends. */
+    }
+    if (call->share.result.account != NULL) {
+        result_gate_reserve(&call->api->share.results, &call->share.result);
     }
     api_stream_open(call, &unary_ops);
     ((struct unary *) call->state)->large = api_large_new_take(call, result, result->response);

@@ -6,7 +6,7 @@
  * many such clients leave room for others, and one alone is hardly held up. Its further reads wait
  * as requests. How large an answer will be is not known before, so a connection begins with
  * one read at a time and gets one more for each answer that leaves it below that share, as TCP
- * begins. Writes do not wait: their answers are small as a rule, and bytes_max holds for all. A
+ * begins. Writes have a rule of their own (share_results.c), and bytes_max holds for all. A
  * large answer is made only as its client reads (api_large.c), so it closes no connection.
  */
 #include "kv/api/api_internal.h"

@@ -2,6 +2,7 @@
  * api_share.h - applies the rules of kv/admission/ to connections and calls.
  *
  *     share_calls.c     reads and writes on their way to the replica
+ *     share_results.c   writes that may return data, before they take that way
  *     share_limits.c    connections, streams, watchers and memory
  *     share_report.c    who causes the load
  */
@@ -10,8 +11,10 @@
 
 #include "base/err.h"
 #include "kv/admission/read_gate.h"
+#include "kv/admission/result_gate.h"
 
 struct Api__ConfigurationResponse;
+struct ProtobufCMessage;
 struct api;
 struct api_call;
 struct api_connection;
@@ -29,6 +32,7 @@ struct api_flow {
     uint64_t user;       /* 0: the flow belongs to the client's address */
     struct list streams; /* of struct api_call, the oldest first */
     bool has_exempt;     /* see api_call_share.exempt */
+    struct result_account results;
     /* The latest unbroken series of snapshots that were refused for lack of a quorum. */
     struct refusal_series {
         uint64_t began_us; /* The first call began at this time. */
@@ -40,6 +44,7 @@ struct api_flow {
 struct api_call_share {
     struct api_flow *flow; /* its connection's latest flow, until the caller is known */
     struct fair_ticket ticket;
+    struct result_ticket result;
     struct list_node stream; /* in api_flow.streams */
     uint32_t watchers;       /* their weight */
     bool exempt;   /* it is its flow's one stream of renewals or commands that no limit touches */
@@ -52,7 +57,10 @@ struct api_share {
     struct fair_share accounts;
     struct fair_queue queue;
     struct read_gate gate;
-    uint32_t reserved; /* how many calls use the replica's room for operators */
+    struct result_gate results;
+    uint64_t review_us; /* when to look next for clients that have stopped reading */
+    bool reviewed;      /* the last review may have left connections for api_results_stalled */
+    uint32_t reserved;  /* how many calls use the replica's room for operators */
     uint32_t connections_max;
     /* Counters since the start. */
     uint64_t refused_calls; /* by the limits on waiting calls */
@@ -85,8 +93,33 @@ void api_share_count_result(struct api_call *call, const struct state_result *re
  * their error through `reply`. */
 void api_share_work(struct api *a, void (*reply)(struct api *, const struct replica_reply *));
 
+/* Counts a call whose time ran out before it began, and returns its error. */
+int api_share_expired(struct api *a);
+
 /* Returns when api_share_work or the read_gate is due, or UINT64_MAX. */
 uint64_t api_share_deadline(const struct api *a);
+
+/* ---- share_results.c */
+
+void api_results_init(struct api *a);
+
+/* Like api_submit, for a write with this decoded request, which may first be held.
+ * Errors: those of api_submit, ERR_TOO_MANY_REQUESTS (there is no memory to hold it). */
+MUST_USE int api_write(struct api_call *call, const struct ProtobufCMessage *request);
+
+/* Call this before each output of the connection, which may have room for its held writes now. */
+void api_results_resume(struct api_connection *c);
+
+/* The client has read a part of a response. */
+void api_results_progress(struct api_connection *c);
+
+/* Submits the held writes for whose results there is room. It is due at the deadline. */
+void api_results_work(struct api *a);
+uint64_t api_results_deadline(const struct api *a);
+
+/* Returns a connection to close because it has stopped reading, or NULL. Call it only while
+ * api_share.reviewed is set. */
+struct api_connection *api_results_stalled(struct api *a);
 
 /* ---- share_limits.c */
 

@@ -58,6 +58,8 @@ static struct api_flow *flow_new(struct api_connection *c, uint64_t user)
     flow->connection = c;
     flow->user = user;
     list_init(&flow->streams);
+    list_init(&flow->results.held);
+    flow->results.turn.flow = &flow->account;
     list_push_back(&c->flows, &flow->node);
     fair_share_join(&c->api->share.accounts, &flow->account,
                     user != 0 ? user : c->address | API_ADDRESS_BIT);
@@ -259,8 +261,8 @@ static void refuse(struct api_call *call, int err,
     reply(call->api, &(struct replica_reply) {.call = call->id, .err = err});
 }
 
-/* Returns the error of a call that has timed out in the replica before it was sent. */
-static int count_expired(struct api *a)
+/* The errors are those of a call that has timed out in the replica before it was sent. */
+int api_share_expired(struct api *a)
 {
     a->share.expired++;
     if (replica_phase(a->replica) != FORMATION_BEGUN) {
@@ -282,12 +284,12 @@ void api_share_work(struct api *a, void (*reply)(struct api *, const struct repl
         return;
     }
     while ((t = fair_queue_expired(&s->queue, a->node.clock_us)) != NULL) {
-        refuse(call_of(t), count_expired(a), reply);
+        refuse(call_of(t), api_share_expired(a), reply);
     }
     for (uint32_t blocked = 0; (t = fair_queue_next(&s->queue, blocked)) != NULL;) {
         struct api_call *call = call_of(t);
         const bool wanted = call->stream != NULL || !api_given_up(call);
-        const int err = wanted ? hand_over(call) : count_expired(a);
+        const int err = wanted ? hand_over(call) : api_share_expired(a);
         if (err == OK) {
             fair_queue_remove(&s->queue, t, true);
             api_mark_dirty(call->connection); /* see read_gate_closed */

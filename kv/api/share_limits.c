@@ -80,7 +80,7 @@ struct api_connection *api_connection_to_close(struct api *a, uint32_t max)
 struct api_connection *api_greediest(struct api *a)
 {
     if (a->bytes <= api_bytes_max(a)) {
-        return NULL;
+        return a->share.reviewed ? api_results_stalled(a) : NULL;
     }
     LIST_FOR_EACH(&a->connections, node) {
         struct api_connection *c = container_of(node, struct api_connection, node);

@@ -274,8 +274,9 @@ void client_port_bound(struct client_port *port)
     while ((c = api_greediest(port->api)) != NULL) {
         if (port->greedy++ == 0) {
             DIAG_WARN("partial requests and unread responses of all clients exceed "
-                      "limits.clients_bytes_max (%zu bytes): this node disconnects the client that "
-                      "holds the most, now and whenever it happens again",
+                      "limits.clients_bytes_max (%zu bytes) or their share of it: this node "
+                      "disconnects the client that holds the most or has stopped reading, now and "
+                      "whenever it happens again",
                       (size_t) u64_min(port->context->options->api.bytes_max,
                                        replica_clients_bytes_max(port->context->replica)));
         }

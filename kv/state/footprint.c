@@ -22,6 +22,16 @@ enum {
     DECODE_CHUNK = 4096,
     DECODE_MAX = 1 << 30,
     PUT_BYTES_MIN = 8, /* what a put with a lease takes in a transaction, beside its key */
+    /* The parts of a result: its call while it is being sent; an operation that returns records,
+     * and any other one; a record without its value. */
+    RESULT_BYTES = 2048,
+    SPAN_BYTES = 768,
+    OPERATION_BYTES = 160,
+    RECORD_BYTES = 160,
+    /* A longer range in key order keeps no records (state_collect.c). Other long ranges wait for
+     * memory themselves (result_queue.h). */
+    RECORDS_MAX = 512,
+    SORTED_RECORDS_MAX = 2048,
 };
 
 uint64_t footprint_of_state(const struct state *s)
@@ -215,6 +225,68 @@ bool footprint_overfills_lease(const struct state *s, uint8_t tag, struct bytes 
     }
     arena_release(&arena);
     return growth_total(growth) > max;
+}
+
+/* The results of writes. */
+
+static uint64_t result_of_range(const Api__RangeRequest *r)
+{
+    if (r->range_end.len == 0 || r->count_only) {
+        return SPAN_BYTES;
+    }
+    const bool filters = (r->min_mod_revision | r->max_mod_revision | r->min_create_revision |
+                          r->max_create_revision) != 0;
+    const bool sorts = r->sort_target != API__RANGE_REQUEST__SORT_TARGET__KEY ||
+                       r->sort_order == API__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    const uint64_t max = filters || sorts ? SORTED_RECORDS_MAX : RECORDS_MAX;
+    return SPAN_BYTES + RECORD_BYTES * (r->limit > 0 ? u64_min((uint64_t) r->limit, max) : max);
+}
+
+static uint64_t result_of_put(const Api__PutRequest *r)
+{
+    return r->prev_kv ? SPAN_BYTES : 0;
+}
+
+static uint64_t result_of_delete(const Api__DeleteRangeRequest *r)
+{
+    const uint64_t records = r->range_end.len > 0 ? RECORDS_MAX : 0;
+    return r->prev_kv ? SPAN_BYTES + RECORD_BYTES * records : 0;
+}
+
+/* The recursion is as deep as transactions nest, which mvcc_check_txn bounds. */
+static uint64_t result_of_operations(Api__RequestOp *const *ops, size_t count)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        const Api__RequestOp *op = ops[i];
+        if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            bytes += result_of_put(op->request_put);
+        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_RANGE) {
+            bytes += result_of_range(op->request_range);
+        } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            bytes += result_of_delete(op->request_delete_range);
+        } else {
+            const Api__TxnRequest *txn = op->request_txn;
+            bytes += u64_max(result_of_operations(txn->success, txn->n_success),
+                             result_of_operations(txn->failure, txn->n_failure));
+        }
+    }
+    return bytes == 0 ? 0 : bytes + count * OPERATION_BYTES;
+}
+
+uint64_t footprint_of_result(uint8_t tag, const void *message)
+{
+    const Api__TxnRequest *txn = message;
+    uint64_t bytes = 0;
+    if (tag == TAG_PUT) {
+        bytes = result_of_put(message);
+    } else if (tag == TAG_DELETE) {
+        bytes = result_of_delete(message);
+    } else if (tag == TAG_TXN) {
+        bytes = u64_max(result_of_operations(txn->success, txn->n_success),
+                        result_of_operations(txn->failure, txn->n_failure));
+    }
+    return bytes == 0 ? 0 : RESULT_BYTES + bytes;
 }
 
 /* The value cache. */

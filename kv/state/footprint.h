@@ -36,6 +36,10 @@ uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes r
 bool footprint_overfills_lease(const struct state *s, uint8_t tag, struct bytes request,
                                uint64_t max);
 
+/* Returns what the result of a decoded command may take without its values, whatever the state is
+ * when it is applied. That is 0 if the command returns no records. */
+uint64_t footprint_of_result(uint8_t tag, const void *message);
+
 /* Limits the cache of values to this size, or to that of the state's options if that is lower. The
  * surplus goes in the steps of state_work. */
 void footprint_limit_cache(struct state *s, uint64_t bytes);

@@ -29,14 +29,15 @@ static struct bytes value_of(const struct flood_model *m, uint32_t number)
     return bytes_of(value, size);
 }
 
-struct blob *flood_model_put_new(struct flood_model *m, uint32_t size, uint32_t *ret_number)
+struct blob *flood_model_put_new(struct flood_model *m, uint32_t size, bool prev_kv,
+                                 uint32_t *ret_number)
 {
     ARRAY_GROW(m->puts, m->count, m->capacity);
     const uint32_t number = m->count++;
     m->puts[number] = (struct flood_put) {.size = size};
     *ret_number = number;
     arena_reset(m->scratch);
-    return pb_blob(&API_PUT(key_of(m, number), value_of(m, number))->base);
+    return pb_blob(&API_PUT(key_of(m, number), value_of(m, number), .prev_kv = prev_kv)->base);
 }
 
 static struct observation said_put(uint32_t number, struct witness who, int64_t revision)

@@ -34,7 +34,8 @@ struct flood_model {
 };
 
 /* Returns the request of the next put, whose value has this size of at least 4 bytes. */
-struct blob *flood_model_put_new(struct flood_model *m, uint32_t size, uint32_t *ret_number);
+struct blob *flood_model_put_new(struct flood_model *m, uint32_t size, bool prev_kv,
+                                 uint32_t *ret_number);
 
 /* The log has applied this put request of any client. */
 void flood_model_applied(struct flood_model *m, struct bytes request, int64_t revision);

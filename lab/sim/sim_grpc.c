@@ -16,8 +16,9 @@
 #include "proto/rpc.pb-c.h"
 
 enum { RETRY_US = 50 * 1000, LEASE_TTL_S = 2, RENEW_US = 500 * 1000 };
-/* With `option memory-pools`, every other list is left unread for up to this long. */
-enum { SLOW_READER_US = 4 * 1000 * 1000 };
+/* With `option memory-pools`, every other list is left unread for up to the first time. Every other
+ * burst of the flood asks for the previous values, and may leave them unread for the second. */
+enum { SLOW_READER_US = 4 * 1000 * 1000, SLOW_WRITER_US = 12 * 1000 * 1000 };
 
 /* Each role calls from its own address, except that the health check shares that of the flood. */
 enum client_role { CLIENT_OF_RUN, CLIENT_FLOODS, CLIENT_LISTS, CLIENT_CHECKS };
@@ -31,6 +32,7 @@ struct pipe_client {
     uint32_t open;      /* how many of those calls have not ended */
     uint64_t period_us; /* 0: each answer leads to the next call */
     uint64_t due_us;
+    bool variant; /* a flood's puts have prev_kv; a health check uses RangeStream */
 };
 
 struct pipe_call {
@@ -65,6 +67,7 @@ static const struct {
     const ProtobufCMessageDescriptor *response;
 } methods[] = {
     [TAG_RANGE] = {CLIENT_RANGE, &api__range_response__descriptor},
+    [TAG_RANGE_PAGE] = {"/etcdserverpb.KV/RangeStream", &api__range_stream_response__descriptor},
     [TAG_PUT] = {CLIENT_PUT, &api__put_response__descriptor},
     [TAG_DELETE] = {CLIENT_DELETE, &api__delete_range_response__descriptor},
     [TAG_TXN] = {CLIENT_TXN, &api__txn_response__descriptor},
@@ -153,13 +156,23 @@ static void load_failed(struct sim_grpc *g, const struct pipe_call *call, int er
 }
 
 static void judge_end(struct sim_grpc *g, const struct pipe_call *call, int status,
-                      struct bytes text)
+                      struct bytes text, bool refused)
 {
     /* A node resets a call that can only read if its deadline passes inside the response. Only the
      * run's clients set deadlines. */
     const bool reset =
         status == GRPC_CANCELED && !call->writes && call->client->role == CLIENT_OF_RUN;
-    const int err = reset ? ERR_TIMEOUT : error_of(status, text);
+    /* A node may give up the previous value of a put, but then says that the put is applied. */
+    const bool dropped = status == GRPC_FAILED_PRECONDITION && call->writes &&
+                         call->client->role == CLIENT_FLOODS &&
+                         g->model.puts[call->number].revision != 0;
+    const bool falls_back = status == GRPC_UNIMPLEMENTED && call->tag == TAG_RANGE_PAGE;
+    const int err = reset || dropped || falls_back ? ERR_TIMEOUT : error_of(status, text);
+    if (call->tag == TAG_RANGE_PAGE && status == GRPC_UNAVAILABLE && call->answer == NULL &&
+        call->client->pipe.node != NULL && !refused) {
+        run_fail(g->sim->run, "A7", "a RangeStream begins with Unavailable: %.*s", (int) text.size,
+                 (const char *) text.data);
+    }
     const void *response = err == OK ? decode(g->sim, call->tag, call->answer) : NULL;
     if (err == ERR_MALFORMED) {
         run_fail(g->sim->run, "A1", "a call of %s ends with %s: %.*s", methods[call->tag].path,
@@ -197,9 +210,8 @@ static void on_end(void *ctx, struct grpc *connection, uint32_t id, int status, 
 {
     struct sim_grpc *g = ctx;
     struct pipe_call *call = grpc_call_user(connection, id);
-    (void) refused; /* leaving the outcome open is never wrong */
     if (!g->closing && !run_over(g->sim->run)) {
-        judge_end(g, call, status, text);
+        judge_end(g, call, status, text, refused);
     }
     call_free(g, call);
 }
@@ -292,7 +304,8 @@ static void stall(struct sim *sim, struct pipe_buffer *b, uint64_t for_us)
 
 static void load_call(struct sim_grpc *g, struct pipe_client *c)
 {
-    const uint8_t tag = c->role == CLIENT_FLOODS ? TAG_PUT : TAG_RANGE;
+    const uint8_t read = c->role == CLIENT_CHECKS && c->variant ? TAG_RANGE_PAGE : TAG_RANGE;
+    const uint8_t tag = c->role == CLIENT_FLOODS ? TAG_PUT : read;
     struct pipe_call *call = call_new(c, &(struct run_call) {.tag = tag, .timeout_us = UINT64_MAX});
     if (call == NULL) {
         c->due_us = u64_max(c->due_us, g->sim->now_us + RETRY_US);
@@ -301,7 +314,8 @@ static void load_call(struct sim_grpc *g, struct pipe_client *c)
     c->open++;
     if (c->role == CLIENT_FLOODS) {
         const uint32_t size = (uint32_t) g->sim->scenario->options[OPTION_FLOOD_VALUE];
-        send_take(call, flood_model_put_new(&g->model, size, &call->number));
+        call->writes = true;
+        send_take(call, flood_model_put_new(&g->model, size, c->variant, &call->number));
     } else if (c->role == CLIENT_LISTS) {
         send_take(call, pb_blob(&API_RANGE(FLOOD_FIRST, API_TO(FLOOD_END))->base));
         if (g->sim->scenario->options[OPTION_MEMORY_POOLS] != 0 && rng_chance(&g->rng, 1, 2)) {
@@ -316,6 +330,11 @@ static void load_turn(struct sim_grpc *g, struct pipe_client *c)
 {
     if (c->due_us <= g->sim->now_us) {
         c->due_us = g->sim->now_us + c->period_us;
+        const bool pools = g->sim->scenario->options[OPTION_MEMORY_POOLS] != 0;
+        c->variant = !c->variant && (pools || c->role == CLIENT_CHECKS);
+        if (c->role == CLIENT_FLOODS && c->variant && rng_chance(&g->rng, 1, 2)) {
+            stall(g->sim, &c->pipe.answers, rng_between(&g->rng, 1, SLOW_WRITER_US));
+        }
         for (uint32_t i = c->period_us == 0 ? c->open : 0; i < c->depth; i++) {
             load_call(g, c);
         }

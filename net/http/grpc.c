@@ -198,8 +198,9 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
     }
     if (call != NULL && call->http != NULL) {
         http2_receive(call->http, bytes_of(data, size));
-        grpc_expect(g, nghttp2_session_consume_connection(session, size));
-    } else if (call != NULL && (call->held || call->unconsumed > 0 || g->rationed)) {
+        grpc_window_shared_used(g, size);
+    } else if (call != NULL &&
+               (call->held || call->unconsumed > 0 || g->rationed || g->withholds)) {
         grpc_window_used(g, call, size);
     } else {
         grpc_expect(g, nghttp2_session_consume(session, stream, size));
@@ -315,6 +316,7 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
         GRPC_REFUSED(g, floods); /* that is the answer to too many resets or settings */
     }
     if (frame->hd.type != NGHTTP2_HEADERS) {
+        g->data_sent = g->data_sent || frame->hd.type == NGHTTP2_DATA;
         return 0;
     }
     struct grpc_call *call = find(g, (uint32_t) frame->hd.stream_id);
@@ -761,6 +763,13 @@ uint32_t grpc_calls(const struct grpc *g)
 bool grpc_busy(const struct grpc *g)
 {
     return map_size(&g->calls) > g->pulled || (g->out_ends_call && g->out.size > 0);
+}
+
+bool grpc_progressed(struct grpc *g)
+{
+    const bool sent = g->data_sent;
+    g->data_sent = false;
+    return sent;
 }
 
 size_t grpc_queued(const struct grpc *g)

@@ -246,6 +246,10 @@ void grpc_cancel(struct grpc *g, uint32_t call);
  * bytes come. Other calls go on. A call that is gone is legal. */
 void grpc_hold(struct grpc *g, uint32_t call, bool held);
 
+/* Server: while this is set, the connection's window is not renewed. So at most limits.window more
+ * bytes of messages come, but all other frames still do. */
+void grpc_withhold(struct grpc *g, bool withholds);
+
 /* Server: while a connection is rationed, the window of its streams is this size. A message of at
  * least this size is large, and comes no further until it is granted. */
 enum { GRPC_RATION = 16 * 1024 };
@@ -274,6 +278,9 @@ uint32_t grpc_calls(const struct grpc *g);
 
 /* Whether a call is open or its last byte not sent yet. Those of grpc_pull do not count. */
 bool grpc_busy(const struct grpc *g);
+
+/* Whether a DATA frame has gone into the output since the last call of this function. */
+bool grpc_progressed(struct grpc *g);
 
 /* Bytes that wait for output. */
 size_t grpc_queued(const struct grpc *g);

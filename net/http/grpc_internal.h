@@ -125,6 +125,10 @@ struct grpc {
     uint32_t pulled;             /* of the calls */
     struct grpc_block block;
 
+    bool data_sent;    /* see grpc_progressed */
+    bool withholds;    /* see grpc_withhold */
+    size_t unconsumed; /* bytes received while the connection's window is withheld */
+
     /* Server: see grpc_ration. */
     bool rationed;
     struct list ungranted; /* of struct grpc_call, the oldest message first */
@@ -188,6 +192,9 @@ int grpc_message_write(struct grpc *g, struct grpc_call *call, size_t size) MUST
 void grpc_message_clear(struct grpc *g, struct grpc_call *call);
 
 /* ---- grpc_window.c */
+
+/* This many bytes of the connection's window have been used. */
+void grpc_window_shared_used(struct grpc *g, size_t size);
 
 /* So many bytes of the call's DATA have been handled. */
 void grpc_window_used(struct grpc *g, struct grpc_call *call, size_t size);

@@ -1,9 +1,10 @@
 /*
  * grpc_window.c - flow control of what is received: which calls get their windows renewed.
  *
- * The connection's window is always renewed, because a client that sends many messages at once
- * would spread it over all of them, and complete none. So only the windows of streams hold a client
- * back. Only a change of the settings can take back what those allow already (RFC 9113, 6.9.2).
+ * A client that sends many messages at once spreads the connection's window over all of them, and
+ * may complete none. So that window is withheld only for the sake of messages that are complete,
+ * and the windows of streams limit partial ones. Only a change of the settings can take back what
+ * those windows allow already (RFC 9113, 6.9.2).
  */
 #include <nghttp2/nghttp2.h>
 
@@ -19,9 +20,26 @@ static void renew(struct grpc *g, struct grpc_call *call)
     }
 }
 
+void grpc_window_shared_used(struct grpc *g, size_t size)
+{
+    g->unconsumed += size;
+    if (!g->withholds) {
+        grpc_expect(g, nghttp2_session_consume_connection(g->session, g->unconsumed));
+        g->unconsumed = 0;
+    }
+}
+
+void grpc_withhold(struct grpc *g, bool withholds)
+{
+    g->withholds = withholds;
+    if (g->unconsumed > 0) {
+        grpc_window_shared_used(g, 0);
+    }
+}
+
 void grpc_window_used(struct grpc *g, struct grpc_call *call, size_t size)
 {
-    grpc_expect(g, nghttp2_session_consume_connection(g->session, size));
+    grpc_window_shared_used(g, size);
     call->unconsumed += size;
     renew(g, call);
 }

@@ -201,7 +201,7 @@ static int judge(struct writes *w, uint32_t puts_from, uint32_t deletes_from)
 {
     uint32_t count = w->puts.count - puts_from;
     int err = OK;
-    if (count == 0) {
+    if (count == 0 || (count == 1 && w->deletes.count == deletes_from)) {
         return OK;
     }
     struct change *puts = w->puts.list + puts_from;

@@ -19,6 +19,7 @@ from cgroups import MIB, LimitedCluster
 from load import BENCH
 from shim import start_with_shims
 from synod_cluster import OK, PATIENCE, wait_for
+from txn_burst import Burst, get, put_and
 
 SEED = int(os.environ.get("MIX_SEED", "1"))
 ROUNDS = int(os.environ.get("MIX_ROUNDS", "2"))
@@ -35,6 +36,12 @@ def keys(first, end):
 ALL = keys("k", "l")
 LARGE = keys("k01", "k1")  # The large values have the only keys of three bytes.
 
+TXNS = [
+    put_and(get(b"k1", b"l", limit=120)),
+    put_and(*(get(b"k%02d" % (i % 10)) for i in range(120))),
+    put_and(get(b"k01"), value=b"v" * 3000),
+]
+
 
 class Mix:
     def __init__(self, c):
@@ -43,7 +50,8 @@ class Mix:
         self.shims = start_with_shims(c)
         self.stack = contextlib.ExitStack()  # ends the clients and the fault of a round
         self.readers = []
-        self.peak = self.received = 0
+        self.bursts = []
+        self.peak = self.received = self.answered = 0
 
     def revision(self):
         return int(min(self.c[i].metric("etcd_debugging_mvcc_current_revision") for i in self.c.running()))
@@ -88,6 +96,10 @@ class Mix:
             start = {"prev_kv": choice([False, True]), "start_revision": revision - self.random.randrange(200)}
             self.reader("watch", {"create_request": choice([ALL, LARGE]) | start})
         self.reader("kv/compaction", {"revision": revision - 200})
+        self.bursts = []
+        for _ in range(6):
+            burst = Burst(self.c[choice(self.c.running())], [choice(TXNS)] * 1000, reads=choice([False, True]))
+            self.bursts.append(self.stack.enter_context(contextlib.closing(burst)))
 
     def start_fault(self, fault):
         number = self.random.choice(self.c.ids)
@@ -113,6 +125,9 @@ class Mix:
             for client, size in self.readers:
                 with contextlib.suppress(OSError):  # Nothing has come, or the node has ended the call.
                     self.received += len(client.recv(size))
+            for burst in self.bursts:
+                burst.pump()
+                self.answered = max(self.answered, len(burst.answered))
             self.peak = max(self.peak, *(group.held() for group in self.c.groups.values()))
             assert self.c.oom_kills() == 0 and self.peak <= LIMIT
             time.sleep(0.05)
@@ -176,4 +191,4 @@ def test_no_node_is_killed_and_puts_work_at_the_end(store):
         for i in c.ids:
             c.put("last", "x" * 1500000, node=i, flags=["--timeout", f"{PATIENCE:.0f}s"])
         c.wait_equal()
-        assert c.oom_kills() == 0 and c.running() == c.ids and mix.received > 0
+        assert c.oom_kills() == 0 and c.running() == c.ids and mix.received > 0 and mix.answered > 0

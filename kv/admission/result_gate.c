@@ -1,0 +1,126 @@
+/*
+ * result_gate.c - see result_gate.h.
+ */
+#include "kv/admission/result_gate.h"
+
+#include "base/mem.h"
+
+enum {
+    FREE_SHARE = 4,
+    /* A write reserves at most one part in this many of the pool, so it never blocks all others. A
+     * result that outgrows this part is large enough for result_queue.h to limit it. */
+    WRITE_SHARE = 8,
+    OVERDRAFT = 2, /* times the pool */
+    CROWDED_BYTES = 64 * 1024,
+    STALLED_S = 5,
+};
+
+static bool is_full(const struct result_gate *g)
+{
+    return g->reserved >= g->budget->writes;
+}
+
+static bool has_share(const struct result_gate *g, struct result_account *account)
+{
+    const size_t free = is_full(g) ? 0 : g->budget->writes - g->reserved;
+    return account->reserved <= free / FREE_SHARE && !g->backed_up(account);
+}
+
+void result_gate_reserve(struct result_gate *g, struct result_ticket *t)
+{
+    if (t->reserved == 0) {
+        t->reserved = u64_min(t->result_bytes, g->budget->writes / WRITE_SHARE);
+        t->account->reserved += t->reserved;
+        g->reserved += t->reserved;
+    }
+}
+
+static void unhold(struct result_gate *g, struct result_ticket *t, uint64_t cost)
+{
+    struct result_account *account = t->account;
+    list_remove(&t->node);
+    account->held_bytes -= t->request_bytes;
+    g->held_bytes -= t->request_bytes;
+    if (list_node_linked(&account->turn.node) && (cost > 0 || list_empty(&account->held))) {
+        round_robin_remove(&account->turn, cost);
+    }
+}
+
+bool result_gate_enter(struct result_gate *g, struct result_account *account,
+                       struct result_ticket *t)
+{
+    ASSERT(t->account == NULL);
+    t->account = account;
+    const bool large_request = t->result_bytes / 2 <= t->request_bytes;
+    if (large_request && account->stalled_s == 0 && g->reserved < OVERDRAFT * g->budget->writes) {
+        g->count++;
+        return true;
+    }
+    const bool first =
+        list_empty(&account->held) && !round_robin_waits(&g->share->root, FAIR_RESULT);
+    if (first && !is_full(g) && has_share(g, account)) {
+        result_gate_reserve(g, t);
+        g->count++;
+        return true;
+    }
+    list_push_back(&account->held, &t->node);
+    account->held_bytes += t->request_bytes;
+    g->held_bytes += t->request_bytes;
+    result_gate_offer(g, account);
+    return false;
+}
+
+void result_gate_leave(struct result_gate *g, struct result_ticket *t)
+{
+    if (list_node_linked(&t->node)) {
+        unhold(g, t, 0);
+    } else {
+        ASSERT(t->account->reserved >= t->reserved);
+        t->account->reserved -= t->reserved;
+        g->reserved -= t->reserved;
+        g->count--;
+    }
+    t->account = NULL;
+}
+
+void result_gate_offer(struct result_gate *g, struct result_account *account)
+{
+    if (!list_empty(&account->held) && !list_node_linked(&account->turn.node) &&
+        has_share(g, account)) {
+        account->turn.lane = FAIR_RESULT;
+        round_robin_add(&account->turn);
+    }
+}
+
+struct result_ticket *result_gate_next(struct result_gate *g)
+{
+    struct result_account *account =
+        container_of(round_robin_next(g->share, FAIR_RESULT), struct result_account, turn);
+    if (!has_share(g, account)) {
+        round_robin_remove(&account->turn, 0);
+        return NULL;
+    }
+    struct result_ticket *t = list_entry(list_first(&account->held), struct result_ticket, node);
+    unhold(g, t, ROUND_ROBIN_QUANTUM);
+    result_gate_reserve(g, t);
+    g->count++;
+    result_gate_offer(g, account);
+    return t;
+}
+
+bool result_gate_due(const struct result_gate *g)
+{
+    return round_robin_waits(&g->share->root, FAIR_RESULT) && !is_full(g);
+}
+
+bool result_gate_crowded(const struct result_gate *g, const struct result_account *account)
+{
+    return account->held_bytes > CROWDED_BYTES && g->held_bytes > g->budget->waiting;
+}
+
+bool result_gate_evicts(const struct result_gate *g, const struct result_account *account)
+{
+    const bool scarce = g->reserved > g->budget->writes / 4 * 3;
+    return account->stalled_s >= STALLED_S &&
+           ((scarce && account->reserved > 0) || result_gate_crowded(g, account));
+}

@@ -1,0 +1,76 @@
+/*
+ * result_gate.h - when a write that may return data goes on to the replica. No I/O and no clock.
+ *
+ * The result of an applied write cannot be refused. So such a write reserves what its result may
+ * take before it is proposed, and keeps that until its call ends. Otherwise it is held here.
+ *
+ * A connection may reserve a quarter of what is free in budget.writes, as in api_memory.c. So one
+ * that reads slowly or not at all holds up its own writes, and leaves room for others. If the pool
+ * is full, the connections take turns (round_robin.h). Before it comes to that, those that have
+ * stopped reading are closed.
+ *
+ * Held requests take memory, too. But their connection must be read, because its responses may wait
+ * for a WINDOW_UPDATE. So flow control keeps further requests at the client. Holding a write whose
+ * request is about as large as its result would save nothing, and the limits on requests bound such
+ * writes in the log. So they reserve only when their responses wait, and may overdraw the pool.
+ */
+#ifndef SYNOD_KV_ADMISSION_RESULT_GATE_H
+#define SYNOD_KV_ADMISSION_RESULT_GATE_H
+
+#include "kv/admission/budget.h"
+#include "kv/admission/round_robin.h"
+
+/* A connection embeds this, zeroed at first. The owner initializes `held` and sets turn.flow. */
+struct result_account {
+    struct list held; /* of struct result_ticket, the oldest first */
+    struct round_robin_item turn;
+    size_t held_bytes; /* the size of the held requests */
+    size_t reserved;
+    uint32_t stalled_s; /* The owner counts for how long the client has left responses unread. */
+};
+
+/* A call embeds this, zeroed at first. The owner sets the sizes for result_gate_enter. */
+struct result_ticket {
+    struct list_node node;          /* linked while the write is held */
+    struct result_account *account; /* NULL until result_gate_enter */
+    uint32_t request_bytes;
+    size_t result_bytes;
+    size_t reserved;
+};
+
+/* The owner sets the first three fields, and zeroes the others. */
+struct result_gate {
+    const struct budget *budget;
+    struct fair_share *share;
+    /* Whether so many finished responses wait in the connection that it should get no more. */
+    bool (*backed_up)(struct result_account *account);
+
+    size_t held_bytes;
+    size_t reserved;
+    uint32_t count; /* how many writes have passed, and not ended */
+};
+
+/* Returns true if the write passes, and false if it is held. */
+bool result_gate_enter(struct result_gate *g, struct result_account *account,
+                       struct result_ticket *t);
+
+/* Reserves the memory of a write that has passed, unless it has done so. Its response now waits. */
+void result_gate_reserve(struct result_gate *g, struct result_ticket *t);
+
+/* The call of a ticket with an account has ended. */
+void result_gate_leave(struct result_gate *g, struct result_ticket *t);
+
+/* Call this whenever a call of the connection has ended, or its output has been sent. */
+void result_gate_offer(struct result_gate *g, struct result_account *account);
+
+/* Returns a held write that passes now, or NULL. Call it while result_gate_due. */
+struct result_ticket *result_gate_next(struct result_gate *g);
+bool result_gate_due(const struct result_gate *g);
+
+/* Whether flow control should keep further requests from the connection. */
+bool result_gate_crowded(const struct result_gate *g, const struct result_account *account);
+
+/* Whether the connection has stopped reading, and has to give its memory to others. */
+bool result_gate_evicts(const struct result_gate *g, const struct result_account *account);
+
+#endif

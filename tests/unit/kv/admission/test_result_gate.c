@@ -1,0 +1,157 @@
+/*
+ * test_result_gate.c - which writes that may return data go on, and who gives way.
+ */
+#include "kv/admission/result_gate.h"
+
+#include "tests/support/test.h"
+
+enum { FLOWS = 40, CALLS = 200, POOL = 1 << 20, RESULT = POOL / 32, REQUEST = 40 };
+
+static struct budget budget;
+static struct fair_share share;
+static struct result_gate gate;
+static struct fair_account flows[FLOWS]; /* the first is a party of its own */
+static struct result_account accounts[FLOWS];
+static struct result_ticket tickets[FLOWS][CALLS];
+static const struct result_account *unread;
+
+static bool backed_up(struct result_account *account)
+{
+    return account == unread;
+}
+
+static int setup(void **)
+{
+    budget = budget_plan(2 * POOL);
+    fair_share_init(&share);
+    gate = (struct result_gate) {.budget = &budget, .share = &share, .backed_up = backed_up};
+    unread = NULL;
+    for (uint32_t i = 0; i < FLOWS; i++) {
+        fair_share_join(&share, &flows[i], i > 0);
+        accounts[i] = (struct result_account) {.turn.flow = &flows[i]};
+        list_init(&accounts[i].held);
+    }
+    return 0;
+}
+
+static void close_flow(uint32_t flow)
+{
+    for (struct result_ticket *t = tickets[flow]; t < tickets[flow] + CALLS; t++) {
+        if (t->account != NULL) {
+            result_gate_leave(&gate, t);
+        }
+    }
+}
+
+static int teardown(void **)
+{
+    for (uint32_t i = 0; i < FLOWS; i++) {
+        close_flow(i);
+        fair_share_leave(&share, &flows[i]);
+    }
+    assert_int_equal(gate.reserved | gate.held_bytes | gate.count, 0);
+    assert_false(result_gate_due(&gate));
+    fair_share_release(&share);
+    return 0;
+}
+
+TEST_FIXTURE(setup, teardown)
+
+/* Returns how many of the flow's writes go on at once. */
+static uint32_t burst(uint32_t flow, size_t result_bytes)
+{
+    uint32_t passed = 0;
+    for (struct result_ticket *t = tickets[flow]; t < tickets[flow] + CALLS; t++) {
+        *t = (struct result_ticket) {.request_bytes = REQUEST, .result_bytes = result_bytes};
+        passed += result_gate_enter(&gate, &accounts[flow], t);
+    }
+    return passed;
+}
+
+static struct result_ticket *next(void)
+{
+    struct result_ticket *t = NULL;
+    while (t == NULL && result_gate_due(&gate)) {
+        t = result_gate_next(&gate);
+    }
+    return t;
+}
+
+TEST(test_result_gate_one_connection_leaves_room_and_keeps_its_order)
+{
+    const uint32_t passed = burst(1, RESULT);
+    assert_int_equal(passed, POOL / 5 / RESULT + 1);
+    assert_null(next());
+    assert_int_equal(burst(2, 100), CALLS);
+    for (uint32_t i = passed; i < CALLS; i++) {
+        result_gate_leave(&gate, &tickets[1][i - passed]);
+        result_gate_offer(&gate, &accounts[1]);
+        assert_ptr_equal(next(), &tickets[1][i]);
+        assert_null(next());
+    }
+}
+
+TEST(test_result_gate_huge_result_blocks_no_other_connection)
+{
+    assert_in_range(burst(1, 100 * POOL), 1, 2);
+    assert_int_equal(burst(2, 100), CALLS);
+}
+
+TEST(test_result_gate_unread_responses_hold_only_their_own_connection)
+{
+    unread = &accounts[1];
+    assert_int_equal(burst(1, 100), 0);
+    assert_int_equal(burst(2, 100), CALLS);
+    assert_null(next());
+    unread = NULL;
+    result_gate_offer(&gate, &accounts[1]);
+    assert_ptr_equal(next(), &tickets[1][0]);
+}
+
+TEST(test_result_gate_many_connections_stay_in_the_pool_and_parties_take_turns)
+{
+    for (uint32_t i = 1; i < FLOWS; i++) {
+        burst(i, RESULT);
+    }
+    assert_int_equal(burst(0, RESULT), 0);
+    assert_int_equal(gate.reserved, POOL);
+    assert_null(next());
+    close_flow(1);
+    next();
+    next();
+    assert_int_equal(accounts[0].reserved, RESULT);
+    assert_int_equal(accounts[FLOWS - 1].reserved, 0);
+}
+
+TEST(test_result_gate_evicts_only_stalled_connections_and_only_if_memory_is_scarce)
+{
+    burst(1, RESULT);
+    accounts[1].stalled_s = 1000;
+    assert_false(result_gate_evicts(&gate, &accounts[1]));
+    for (uint32_t i = 2; i < FLOWS; i++) {
+        burst(i, RESULT);
+    }
+    accounts[2].stalled_s = 4;
+    accounts[FLOWS - 1].stalled_s = 1000; /* it has reserved nothing */
+    assert_true(result_gate_evicts(&gate, &accounts[1]));
+    assert_false(result_gate_evicts(&gate, &accounts[2]));
+    assert_false(result_gate_evicts(&gate, &accounts[FLOWS - 1]));
+}
+
+TEST(test_result_gate_large_requests_wait_only_for_unread_responses)
+{
+    for (uint32_t i = 1; i < FLOWS; i++) {
+        burst(i, RESULT);
+    }
+    struct result_ticket *t = tickets[0];
+    for (; t < tickets[0] + CALLS; t++) {
+        *t = (struct result_ticket) {.request_bytes = RESULT, .result_bytes = RESULT};
+        if (!result_gate_enter(&gate, &accounts[0], t)) {
+            break;
+        }
+        if (t >= tickets[0] + 100) {
+            result_gate_reserve(&gate, t);
+        }
+    }
+    assert_int_equal(t - tickets[0], 100 + POOL / RESULT);
+}
