@@ -116,29 +116,15 @@ static void on_look(uv_timer_t *timer)
     ERR_IGNORE(uv_poll_start(&h->poll, UV_READABLE, on_signal));
 }
 
-static void on_signal(uv_poll_t *poll, int status, int events)
+/* Starts the thread that reads the configuration file, or refuses the reload. */
+static bool begin_reading(struct server *s)
 {
-    struct server *s = poll->data;
     struct server_reload *h = s->process->reload;
     const struct server_reload_options *o = &s->options->reload;
-    struct signalfd_siginfo info;
     pthread_t thread;
-    (void) status;
-    (void) events;
-    if (read(h->fd, &info, sizeof info) <= 0) {
-        return;
-    }
-    h->asker = info.ssi_code == SI_QUEUE ? (pid_t) info.ssi_pid : 0;
-    if (o->path == NULL) {
-        DIAG_INFO("reload: this node has no --config to read; certificates reload without a "
-                  "signal");
-        answer(h, false);
-        return;
-    }
     if (h->reading != NULL && !h->reading->alone) {
         refuse(s, bytes_str("the previous read of the configuration file has not finished yet"));
-        answer(h, true);
-        return;
+        return false;
     }
     let_go(h->reading);
     struct reading *r = h->reading = xmalloc(sizeof *r);
@@ -148,10 +134,32 @@ static void on_signal(uv_poll_t *poll, int status, int events)
     if (pthread_create(&thread, NULL, read_file, r) != 0) {
         r->alone = true;
         refuse(s, bytes_str("cannot start a thread; raise the thread limit (ulimit -u)"));
+        return false;
+    }
+    (void) pthread_detach(thread); /* never fails for a new thread */
+    return true;
+}
+
+static void on_signal(uv_poll_t *poll, int status, int events)
+{
+    struct server *s = poll->data;
+    struct server_reload *h = s->process->reload;
+    struct signalfd_siginfo info;
+    (void) status;
+    (void) events;
+    if (read(h->fd, &info, sizeof info) <= 0) {
+        return;
+    }
+    h->asker = info.ssi_code == SI_QUEUE ? (pid_t) info.ssi_pid : 0;
+    if (s->options->reload.path == NULL) {
+        DIAG_INFO("reload: this node has no --config to read; certificates reload without a "
+                  "signal");
+        server_take_options(s); /* This makes the answer wait for the TLS files. */
+        h->settling = true;
+    } else if (!begin_reading(s)) {
         answer(h, true);
         return;
     }
-    (void) pthread_detach(thread); /* never fails for a new thread */
     h->began_ms = uv_now(s->loop);
     s->process->reloading = true;
     server_notify(s);

@@ -152,6 +152,20 @@ def test_a_reload_that_shuts_nobody_out_fails_and_shows_until_one_succeeds(mista
         assert not gets_in(folder, c[1].endpoint, "lost") and trouble() == (False, False)
 
 
+def test_a_node_without_a_configuration_file_answers_for_its_tls_files():
+    with Cluster(nodes=1) as c:
+        folder = prepare(c)
+        for end in "key", "crt":
+            (folder / f"node-n1.{end}").symlink_to(f"n1.{end}")
+        addresses = f"--peer={c[1].host}:{c[1].peer_port}", f"--client={c[1].endpoint}"
+        c[1].spawn([c.program, "serve", "--name=n1", "--tls-dir", c.dir, *addresses])
+        wait_for(lambda: gets_in(folder, c[1].endpoint, "kept"), "the node")
+        key = (folder / "n1.key").read_text()
+        for text, code in (key[:50], LOCAL), (key, OK):
+            (folder / "n1.key").write_text(text)
+            assert synod("serve", "--reload", str(c[1].process.pid)).returncode == code
+
+
 def der(first, *parts):
     contents = b"".join(parts)
     return (
