@@ -209,6 +209,7 @@ static bool begin_reading(struct server_tls *t)
     if (reading && t->moved.cert != NULL) {
         files_replace(&t->files, t->moved);
         t->moved = (struct tls_files){0};
+        t->blamed = 0; /* Each reload that fails logs its reason. */
     }
     uv_mutex_unlock(&t->mutex);
     return reading;

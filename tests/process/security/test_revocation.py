@@ -161,9 +161,11 @@ def test_a_node_without_a_configuration_file_answers_for_its_tls_files():
         c[1].spawn([c.program, "serve", "--name=n1", "--tls-dir", c.dir, *addresses])
         wait_for(lambda: gets_in(folder, c[1].endpoint, "kept"), "the node")
         key = (folder / "n1.key").read_text()
-        for text, code in (key[:50], LOCAL), (key, OK):
-            (folder / "n1.key").write_text(text)
+        for text, code in (key[:50], LOCAL), (key[:50], LOCAL), (key, OK):
+            (folder / "next.key").write_text(text)
+            (folder / "next.key").replace(folder / "n1.key")
             assert synod("serve", "--reload", str(c[1].process.pid)).returncode == code
+        wait_for(lambda: c[1].log().count("keeps the old ones") >= 2, "the reason of each failed reload")
 
 
 def der(first, *parts):
