@@ -25,6 +25,7 @@ struct tcp_path {
     uint64_t rate;           /* bytes a second that were delivered lately */
     uint64_t shortest_us;    /* round trip */
     uint64_t smoothed_us;    /* round trip */
+    bool window_closed;      /* Bytes wait for the receiver to read, and none are in flight. */
 };
 
 /* All zeros is a new connection. */

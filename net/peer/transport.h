@@ -12,7 +12,8 @@
  * not wait behind bulk frames in any queue, socket buffer, congestion window or proxy. Each lane
  * keeps its order, either may overtake the other, and when one breaks, the link closes both. The
  * bulk lane is the connection that carried the hellos. The urgent lane is dialled next. Until it is
- * up, urgent frames use the bulk lane, where later ones may overtake them.
+ * up, urgent frames use the bulk lane, where later ones may overtake them. An urgent lane that
+ * times out while the bulk lane is sending is replaced alone.
  *
  * Strangers, which is anybody who can reach the port, cannot keep the peers out. At most
  * TRANSPORT_STRANGERS_MAX connections wait for their greeting, each with less than 100 kB, whatever
@@ -101,8 +102,9 @@ struct transport_options {
      * ("connection refused", "it does not answer in time"). May be NULL. */
     void (*on_link)(void *ctx, uint32_t peer, bool up, const char *reason);
     /* Frames to or from the peer may have been lost, and the direction that lost them works again:
-     * the link to the peer has come up, the peer's first frame has arrived since it connected, or a
-     * queue that dropped frames is half empty. The other direction may be down. May be NULL. */
+     * the link to the peer has come up or has given up its urgent lane, the peer's first frame has
+     * arrived since it connected, or a queue that dropped frames is half empty. The other direction
+     * may be down. May be NULL. */
     void (*on_loss)(void *ctx, uint32_t peer);
     /* The peer's process has ended: the connections in both directions have closed, all its frames
      * have been delivered, and its port refuses. Once for each time that the link was up. May be
@@ -168,8 +170,9 @@ void transport_flush(struct transport *t);
  * answers. A connection that has not said hello yet is left alone: it will say the newest. */
 void transport_redial(struct transport *t);
 
-/* Tests whether a new connection to a connected peer would be accepted. The two exchange hellos on
- * a probe, which is a connection that neither end keeps. Only on_hello hears of the answer. */
+/* Tests whether a new connection reaches a connected peer. The two exchange hellos on a probe,
+ * which is a connection that neither end keeps. Only on_hello hears of the answer. The answer does
+ * not say whether the peer would accept a connection that stays. */
 void transport_probe(struct transport *t, uint32_t peer);
 
 /* Dials a connected peer again, as if the link had broken for this reason. */

@@ -20,6 +20,7 @@
 #include "base/list.h"
 #include "base/rng.h"
 #include "net/address.h"
+#include "net/peer/send_limit.h"
 #include "net/peer/transport.h"
 #include "net/tls/tls.h"
 
@@ -82,6 +83,12 @@ int conn_accept(struct conn *c, struct uv_tcp_s *listener) MUST_USE;
 
 void conn_begin(struct conn *c);
 
+/* Says whether TCP gives the connection up if it waits for options.connect_timeout_ms, be it for an
+ * acknowledgment or for a closed window. After conn_begin it does. */
+void conn_limit_silence(struct conn *c, bool limits);
+
+struct tcp_path conn_path(const struct conn *c);
+
 /* Closes it: no callback comes any more, queued frames are lost, and it frees itself. Until the
  * callback returns in which the owner did so, conn_closed may be asked. */
 void conn_close(struct conn *c);
@@ -89,6 +96,9 @@ bool conn_closed(const struct conn *c);
 
 /* Whether the other machine has answered the dial with a reset, as when nobody listens. */
 bool conn_refused(const struct conn *c);
+
+/* Whether TCP has given the connection up (conn_limit_silence). */
+bool conn_timed_out(const struct conn *c);
 
 const uint8_t *conn_key(const struct conn *c);
 

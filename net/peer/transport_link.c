@@ -35,6 +35,7 @@ enum {
      * close it, and so would the loss of a single one of TCP's own keep-alive probes. */
     KEEP_ALIVE_FACTOR = 5,
     KEEP_ALIVE_MAX_MS = 5000,
+    CHECKS_PER_TIMEOUT = 4, /* how often the bulk lane is checked within connect_timeout_ms */
     /* A link that breaks is dialled again at once, to learn whether the peer's process has ended.
      * That may take a few attempts, because a dying process closes its sockets one by one. */
     QUICK_DIALS = 5,
@@ -55,7 +56,7 @@ struct outgoing {
     char *host;
     uint16_t port;
     enum link_state state;
-    uv_timer_t timer;              /* back-off, the time-out of an attempt, or the keep-alive */
+    uv_timer_t timer;              /* back-off, the time-out of an attempt, or check_bulk_lane */
     struct resolver *resolver;
     struct addresses addresses;
     uint32_t tried;            /* of the addresses */
@@ -66,6 +67,7 @@ struct outgoing {
     bool urgent_up;            /* the peer has answered the hello of the urgent lane */
     uint64_t backoff_ms;       /* the next one */
     uint64_t up_since_ms;
+    uint64_t keep_alive_ms;  /* when the bulk lane's next empty frame is due */
     uint32_t quick_dials;    /* how many more attempts skip the back-off */
     uint64_t quick_after_ms; /* a link that breaks again before this time gets none of them */
     bool was_up;             /* the link has been up since on_down was last called */
@@ -222,10 +224,28 @@ static void urgent_failed(struct outgoing *o)
     timer_start(o, o->shared->options.reconnect_max_ms);
 }
 
-static void keep_alive_start(struct outgoing *o)
+static uint64_t keep_alive_period_ms(const struct outgoing *o)
 {
-    uint64_t wait_ms = KEEP_ALIVE_FACTOR * o->shared->options.reconnect_max_ms;
-    timer_start(o, u64_min(wait_ms, KEEP_ALIVE_MAX_MS));
+    return u64_min(KEEP_ALIVE_FACTOR * o->shared->options.reconnect_max_ms, KEEP_ALIVE_MAX_MS);
+}
+
+static void check_start(struct outgoing *o)
+{
+    const uint64_t wait_ms = o->shared->options.connect_timeout_ms / CHECKS_PER_TIMEOUT + 1;
+    timer_start(o, u64_min(wait_ms, keep_alive_period_ms(o)));
+}
+
+/* A slow reader, such as a proxy before a thin link, keeps its window closed for seconds. That is
+ * no silence, and the urgent lane notices meanwhile if the peer is gone. */
+static void check_bulk_lane(struct outgoing *o)
+{
+    const uint64_t now_ms = uv_now(o->shared->loop);
+    conn_limit_silence(o->conn, !conn_path(o->conn).window_closed);
+    check_start(o);
+    if (now_ms >= o->keep_alive_ms) {
+        o->keep_alive_ms = now_ms + keep_alive_period_ms(o);
+        conn_keep_alive(o->conn);
+    }
 }
 
 static void on_urgent_ready(void *owner)
@@ -251,19 +271,28 @@ static void on_urgent_frame(void *owner, struct blob *body)
         on_frame(o, body);
     } else if (conn_is_urgent_hello(body)) {
         o->urgent_up = true;
-        keep_alive_start(o);
+        o->keep_alive_ms = uv_now(o->shared->loop) + keep_alive_period_ms(o);
+        check_start(o);
     } else {
         urgent_failed(o);
     }
 }
 
+/* A large message fills the queue of a thin link, which may then drop the urgent lane's packets
+ * again and again. A bulk lane that is sending has its own timeout, so its message is spared. */
 static void on_urgent_lost(void *owner, const char *reason)
 {
     struct outgoing *o = owner;
-    if (o->urgent_up) {
-        on_lost(o, reason);
-    } else {
+    const struct tcp_path bulk = conn_path(o->conn);
+    const bool sending = bulk.unacknowledged >= TLS_RECORD_SIZE && !bulk.window_closed;
+    if (!o->urgent_up) {
         urgent_failed(o);
+    } else if (sending && conn_timed_out(o->urgent)) {
+        conn_limit_silence(o->conn, true);
+        urgent_failed(o);
+        report_loss(o);
+    } else {
+        on_lost(o, reason);
     }
 }
 
@@ -279,8 +308,7 @@ static void on_urgent_timer(struct outgoing *o)
 {
     const struct transport_options *options = &o->shared->options;
     if (o->urgent_up) {
-        keep_alive_start(o);
-        conn_keep_alive(o->conn);
+        check_bulk_lane(o);
     } else if (o->urgent != NULL) {
         urgent_failed(o);
     } else {
@@ -415,7 +443,11 @@ static void connect_next(struct outgoing *o, const char *reason)
 
 static void on_lookup(void *ctx, const struct addresses *addresses)
 {
-    struct outgoing *o = ctx;
+    struct outgoing *owner = ctx;
+    struct outgoing *o = owner->probe != NULL ? owner->probe : owner;
+    if (o->state != LINK_RESOLVING) {
+        return; /* The probe that asked has been dropped. */
+    }
     o->addresses = *addresses;
     o->tried = 0;
     o->refusal[0] = '\0';
@@ -434,7 +466,8 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     o->state = LINK_RESOLVING;
-    resolver_ask(o->resolver);
+    /* Only the resolver of the probed link has the last good addresses. */
+    resolver_ask(o->probed != NULL ? o->probed->resolver : o->resolver);
 }
 
 /* ---- The interface */

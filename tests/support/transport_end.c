@@ -402,3 +402,40 @@ int transport_group_teardown(void **state)
     }
     return 0;
 }
+
+/* ---- Lanes ---- */
+
+struct dialler start_dialler(struct end *n)
+{
+    struct dialler d = {.node = n};
+    n->options.urgent_lane = true;
+    end_open(n);
+    uint16_t port = 0;
+    d.listener = listen_raw(&port);
+    end_dial(d.node, 2, "127.0.0.1", port);
+    d.bulk = stranger_accept(d.listener);
+    stranger_begin_tls(d.bulk, transport_keys[2], true);
+    const bool greeted = stranger_say_hello(d.bulk, 2);
+    ASSERT(greeted);
+    run_until(transport_connected(d.node->t, 2));
+    return d;
+}
+
+struct stranger *say_urgent_hello(struct stranger *s)
+{
+    static const uint8_t urgent_hello[] = {2};
+    run_until(s->closed || tls_key(&s->tls) != NULL);
+    if (!s->closed) {
+        stranger_say(s, bytes_of(urgent_hello, sizeof urgent_hello));
+    }
+    return s;
+}
+
+struct stranger *accept_urgent_lane(const struct dialler *d, uint32_t key)
+{
+    struct stranger *s = stranger_accept(d->listener);
+    stranger_begin_tls(s, transport_keys[key], true);
+    say_urgent_hello(s);
+    run_until(s->closed || transport_has_urgent_lane(d->node->t, 2));
+    return s;
+}

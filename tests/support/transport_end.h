@@ -107,4 +107,18 @@ void stranger_free(struct stranger *s);
 /* Node 2 as `a` finds it: it greets and then reads nothing. */
 struct stranger *start_deaf_peer(struct end *a);
 
+/* ---- Lanes ---- */
+
+/* Node 1, which dials node 2 at a port where the test accepts. */
+struct dialler {
+    struct end *node;
+    int listener;
+    struct stranger *bulk;
+};
+
+/* Opens a new node with an urgent lane, and returns when its bulk lane is up. */
+struct dialler start_dialler(struct end *n);
+struct stranger *accept_urgent_lane(const struct dialler *d, uint32_t key);
+struct stranger *say_urgent_hello(struct stranger *s);
+
 #endif

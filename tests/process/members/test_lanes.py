@@ -1,70 +1,14 @@
 """Real nodes behind proxies: urgent messages pass a value that is held back, and a dead connection is replaced."""
 
 import contextlib
-import socket
-import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from synod_cluster import PATIENCE, STEADY, Cluster, free_ports, wait_for
+from synod_cluster import PATIENCE, STEADY, Cluster, wait_for
+from valves import REDIAL, start_behind_valves
 
-VALUE, PASSED_MAX = "v" * 1000000, 200000
-
-
-class Valve:
-    """Stands at a node's peer address, and stalls the first connection that has carried PASSED_MAX bytes.
-
-    `open` lists the connections, oldest first. Those in `dead` stay open, and pass on neither data nor a close.
-    """
-
-    def __init__(self, node):
-        (self.port,) = free_ports(1)
-        self.stalled, self.released, self.breaks = threading.Event(), threading.Event(), False
-        self.open, self.dead = [], []
-        self.listener = socket.create_server((node.host, node.peer_port))
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            near = self.listener.accept()[0]
-            try:
-                far = socket.create_connection(("127.0.0.1", self.port))
-            except OSError:
-                near.close()
-                continue
-            connection = near, far
-            self.open.append(connection)
-            for ends in (near, far), (far, near):
-                threading.Thread(target=self.carry, args=(connection, *ends), daemon=True).start()
-
-    def carry(self, connection, source, sink):
-        passed = 0
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                passed += len(data)
-                if passed > PASSED_MAX and not self.stalled.is_set():
-                    self.stalled.set()
-                    self.released.wait()
-                    if self.breaks:
-                        break
-                if connection not in self.dead:
-                    sink.sendall(data)
-        if source is connection[0]:
-            self.open.remove(connection)
-        if connection in self.dead:
-            return
-        for end in source, sink:
-            with contextlib.suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
-
-
-def start_behind_valves(c):
-    valves = {node.id: Valve(node) for node in c.nodes.values()}
-    for number, valve in valves.items():
-        c[number].start("--listen-peer", f"127.0.0.1:{valve.port}")
-    c.wait_ready()
-    return valves
+VALUE = "v" * 1000000
 
 
 @contextlib.contextmanager
@@ -106,6 +50,7 @@ def test_connections_that_carry_nothing_are_replaced(engine, nodes, victims, lan
         for valve in valves:
             valve.dead = valve.open[lanes]
         wait_for(lambda: not any(dead in v.open for v in valves for dead in v.dead), "the diallers to hang up")
+        wait_for(lambda: any(REDIAL in node.log() for node in c.nodes.values()), "a redial in the log")
         for number in c.ids:
             c.put("key", f"at {number}", node=number)
             assert c.get("key", node=1) == f"at {number}"

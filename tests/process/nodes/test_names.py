@@ -19,6 +19,7 @@ import pytest
 
 from small_disk import become_root
 from synod_cluster import OK, PATIENCE, SYNOD, Cluster, Node, Skip, synod, wait_for
+from valves import REDIAL, start_behind_valves
 
 pytestmark = pytest.mark.needs("ip", "mount")
 
@@ -219,6 +220,22 @@ def test_a_peer_is_redialed_while_lookups_fail_or_hang():
                 c[1].says("; at its last known address: connection refused")
                 c[2].start(*own)
                 wait_for(lambda: c.cli("put", "k", "v", node=1).returncode == OK, "a put")
+
+
+@in_namespaces
+def test_connections_that_carry_nothing_are_redialed_while_lookups_fail_or_hang():
+    names(first="127.0.0.11", second="127.0.0.12")
+    with cluster("first", "second") as c:
+        c.sections["timing"]["connect_timeout_ms"] = 500
+        c.write_config()
+        valve = start_behind_valves(c)[2]
+        names(first="127.0.0.11")
+        for earlier, name_server in enumerate([contextlib.nullcontext, silent_name_server]):
+            with name_server():
+                wait_for(lambda: len(valve.open) == 2, "both lanes")
+                valve.dead = valve.open[:]
+                wait_for(lambda: c[1].log().count(REDIAL) > earlier, "a redial")
+                accepts_a_put(c)
 
 
 @in_namespaces

@@ -13,8 +13,6 @@
 TEST_GROUP(transport_group_setup, transport_group_teardown)
 TEST_FIXTURE(transport_setup, transport_teardown)
 
-static const uint8_t urgent_hello[] = {2};
-
 static int send_urgent(struct end *n, uint32_t peer, const char *text)
 {
     return transport_send(n->t, peer, TRANSPORT_URGENT, bytes_str(text), NULL, NULL, 0);
@@ -34,50 +32,12 @@ static bool heard(const struct stranger *s, const char *text)
     return s->heard.size > 0 && memmem(s->heard.data, s->heard.size, text, strlen(text)) != NULL;
 }
 
-/* Node 1, which dials node 2 at a port where the test accepts. */
-struct dialler {
-    struct end *node;
-    int listener;
-    struct stranger *bulk;
-};
-
 static struct end *start_with_urgent_lane(uint32_t id)
 {
     struct end *n = end_new(id);
     n->options.urgent_lane = true;
     end_open(n);
     return n;
-}
-
-static struct dialler start_dialler(void)
-{
-    struct dialler d = {.node = start_with_urgent_lane(1)};
-    uint16_t port = 0;
-    d.listener = listen_raw(&port);
-    end_dial(d.node, 2, "127.0.0.1", port);
-    d.bulk = stranger_accept(d.listener);
-    stranger_begin_tls(d.bulk, transport_keys[2], true);
-    assert_true(stranger_say_hello(d.bulk, 2));
-    run_until(transport_connected(d.node->t, 2));
-    return d;
-}
-
-static struct stranger *say_urgent_hello(struct stranger *s)
-{
-    run_until(s->closed || tls_key(&s->tls) != NULL);
-    if (!s->closed) {
-        stranger_say(s, bytes_of(urgent_hello, sizeof urgent_hello));
-    }
-    return s;
-}
-
-static struct stranger *accept_urgent_lane(const struct dialler *d, uint32_t key)
-{
-    struct stranger *s = stranger_accept(d->listener);
-    stranger_begin_tls(s, transport_keys[key], true);
-    say_urgent_hello(s);
-    run_until(s->closed || transport_has_urgent_lane(d->node->t, 2));
-    return s;
 }
 
 /* Returns when the node has answered the hello or closed the connection. */
@@ -118,7 +78,7 @@ TEST(test_lanes_urgent_frame_overtakes_a_large_one)
 
 TEST(test_lanes_urgent_frame_passes_a_full_bulk_lane)
 {
-    const struct dialler d = start_dialler();
+    const struct dialler d = start_dialler(end_new(1));
     struct stranger *urgent = accept_urgent_lane(&d, 2);
     d.bulk->deaf = true;
     while (send_large(d.node) == OK) {
@@ -145,7 +105,7 @@ TEST(test_lanes_link_without_the_option_has_one_connection_in_order)
 
 TEST(test_lanes_failed_urgent_lane_leaves_the_link_up_and_is_dialled_again)
 {
-    const struct dialler d = start_dialler();
+    const struct dialler d = start_dialler(end_new(1));
     stranger_free(stranger_accept(d.listener));
     assert_true(accept_urgent_lane(&d, 3)->closed); /* another key than that of the bulk lane */
     assert_int_equal(send_urgent(d.node, 2, "heartbeat"), OK);
@@ -159,7 +119,7 @@ TEST(test_lanes_failed_urgent_lane_leaves_the_link_up_and_is_dialled_again)
 TEST(test_lanes_break_together)
 {
     for (int broken = 0; broken < 2; broken++) {
-        const struct dialler d = start_dialler();
+        const struct dialler d = start_dialler(end_new(1));
         struct stranger *lanes[] = {d.bulk, accept_urgent_lane(&d, 2)};
         stranger_free(lanes[broken]);
         run_until(lanes[1 - broken]->closed);
