@@ -11,6 +11,10 @@
  * slow leader in a row gets four times as long as the last. A preferred leader may be far away on
  * purpose, so it must also be four times as slow as its peers have known it.
  *
+ * A large value may delay the heartbeats to a member, which then looks cut off from whoever leads.
+ * So a leader that was better connected than its predecessor is patient with members that it still
+ * hears: for sixteen election timeouts, which begin again whenever all hear it despite a backlog.
+ *
  * The module only judges. leadership.c says who could take over, and carries out the verdict.
  */
 #ifndef SYNOD_KV_REPLICA_CLUSTER_LEADER_REVIEW_H
@@ -26,6 +30,7 @@ struct leader_review {
     struct link_report own; /* what this node reports about itself */
     uint64_t busy_us;       /* how long the event loop has worked in this round of gossip */
     uint64_t commit;        /* the commit index in the previous round */
+    uint64_t patient_us;    /* Until then, a member that is heard does not count as cut off. */
 
     /* The evidence against this leader. Each time grows in a round in which its condition holds,
      * and shrinks in any other. */

@@ -57,7 +57,9 @@ void link_monitor_tick(struct link_monitor *m)
         struct link_stall *stall = &m->stalls[peer->slot];
         stall->waited_us += ctx->round_us;
         if (!is_stalled(m, peer)) {
-            stall->backoff_us -= u64_min(stall->backoff_us, ctx->round_us);
+            if (m->meter->links[peer->slot].report.carrying == 0) {
+                stall->backoff_us -= u64_min(stall->backoff_us, ctx->round_us);
+            }
             stall_end(stall);
         } else if (stall->answered && stall->waited_us > timeout_us && m->redial == 0) {
             context_mark(ctx, MARK_MEMBER_REDIAL);

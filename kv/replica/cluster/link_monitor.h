@@ -9,7 +9,9 @@
  * dialled. So during a long stall, this node first tries a new connection, which is called a probe.
  * It redials only if the stall outlasts the probe's answer by a timeout, because a paused peer
  * answers when it resumes. A redial cannot help against a slow disk or a slow link, so each one
- * doubles the wait for the next probe. That wait shrinks again while the link works.
+ * doubles the wait for the next probe. That wait shrinks again while the link works, but not while
+ * the peer has a large message in flight, which the next redial could begin once more. That holds
+ * for a message of another node too, or the node that redials first would be given the lead.
  */
 #ifndef SYNOD_KV_REPLICA_CLUSTER_LINK_MONITOR_H
 #define SYNOD_KV_REPLICA_CLUSTER_LINK_MONITOR_H

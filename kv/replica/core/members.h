@@ -54,6 +54,10 @@ struct peer {
     bool proposes; /* it takes the commands of other nodes */
     uint64_t epoch;
 
+    /* What the link meter has found in the last round of gossip. */
+    uint64_t bulk_us; /* when its bulk lane last delivered bytes, which an answer may wait behind */
+    bool receiving;   /* one message of this node has been arriving there for a whole round */
+
     uint64_t differs;     /* the lowest index at which the state check found a mismatch, or 0 */
     uint16_t full_rounds; /* a bit for each recent round of gossip in which its window was full */
 };

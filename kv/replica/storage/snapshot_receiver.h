@@ -7,6 +7,8 @@
  * Chunks arrive ahead of the disk, and wait in a ring. After each write, and after the pause that
  * the throttle demands, the node tells the sender how far it is; that opens the sender's window.
  * If the next chunk is late, the node sends a probe, whose answer shows which chunks are lost.
+ * The node turns to another peer if the sender is silent. While the sender's bytes arrive, the
+ * chunk may be among them, so only the answer to a probe can show that the sender has sent none.
  *
  * The node votes, accepts and applies as before until the snapshot is complete and durable in the
  * staging database. Then the work on the old state runs out, and one write of the log switches to
@@ -55,7 +57,11 @@ struct install {
     uint32_t asks;            /* for the next chunk; 0 while the throttle holds the first back */
     uint64_t wait_us;         /* how long the next chunk takes after that, smoothed */
     uint64_t probe_us;        /* when a probe is due */
-    uint64_t repairs;         /* how many times the answer to a probe has shown a loss */
+    uint64_t probes;          /* the number of the last probe */
+    uint64_t timely;          /* the last probe that left before the sender's time was over */
+    uint64_t fruitless;       /* the newest probe whose answer has shown that no chunk comes */
+    uint64_t repaired;        /* `probes` when the answer to a probe last showed a loss */
+    bool lost;                /* The next chunk has been lost before. */
     uint64_t write_bytes;     /* the size of the last write */
     uint64_t write_since_us;  /* when the last write began */
     uint64_t write_took_us;   /* how long the last write took */

@@ -15,7 +15,7 @@ enum says { WORKS, SLOW, BLOCKED, DEAF, NOTHING };
 static void gossip(uint32_t from, enum says says)
 {
     const uint8_t arrivals[] = {[WORKS] = ARRIVAL_MESSAGE, [SLOW] = ARRIVAL_FRAGMENT, [DEAF] = 0};
-    const uint8_t fields[] = {0, 0, arrivals[says]};
+    const uint8_t fields[] = {[2] = arrivals[says], [8] = says == SLOW}; /* arrivals and carrying */
     struct value *report = says == DEAF ? NULL : value_new_chunk(bytes_of(fields, sizeof fields));
     struct message *m = message_new(MSG_REPLICA_GOSSIP, 1);
     m->from = from;
@@ -93,6 +93,18 @@ TEST(test_redial_that_does_not_help_doubles_the_wait_up_to_a_limit)
         assert_int_equal(probes_in(1, NOTHING), 1);
     }
     assert_int_equal(probes_in(192, WORKS), 0);
+    assert_int_equal(probes_in(8, NOTHING), 1);
+}
+
+TEST(test_redial_keeps_its_longer_wait_while_a_large_message_arrives)
+{
+    start();
+    assert_int_equal(probes_in(8, NOTHING), 1);
+    replica_probe_answered(node.replica, 2);
+    assert_int_equal(probes_in(3, NOTHING), 0);
+    assert_int_equal(node.redials[2], 1);
+    assert_int_equal(probes_in(60, SLOW) + probes_in(12, NOTHING), 0);
+    assert_int_equal(probes_in(7, WORKS), 0);
     assert_int_equal(probes_in(8, NOTHING), 1);
 }
 
