@@ -49,7 +49,9 @@ def cluster_of(backup):
         ("damaged a", "synod", False),
         ("empty", "synod", False),
         ("etcd", "synod", False),
-        ("a", "etcd", False),
+        ("a", "etcd", True),
+        ("own", "etcd", False),
+        ("etcd", "etcd", False),
     ],
 )
 def test_a_save_keeps_the_sound_backup_of_another_cluster(c, backups, tmp_path, old, layout, is_kept):

@@ -162,6 +162,7 @@ struct save {
     struct snapshot_sink *sink;
     struct cli_value format; /* the flag; without it, a real etcd may send its own */
     struct progress progress;
+    uint64_t source; /* the cluster that responds, which etcd's format does not name; 0: unknown */
     uint64_t call;
     uint64_t heard_ms; /* 0: no answer yet */
     bool ended;
@@ -245,6 +246,9 @@ static bool download(struct save *s)
     if (s->result.outcome != CLIENT_OK && s->result.cause != ERR_LEARNER) {
         return false;
     }
+    const Api__MemberListResponse *list =
+        cli_decode(cli, &s->result, &api__member_list_response__descriptor);
+    s->source = list != NULL && list->header != NULL ? list->header->cluster_id : 0;
     Api__SnapshotRequest request = API__SNAPSHOT_REQUEST__INIT;
     request.synod_format = PB_TEXT(save_formats[s->format.number]);
     request.synod_crc = snapshot_sink_takes_crc(s->sink);
@@ -367,7 +371,8 @@ static int check_replaced(const struct save *s, uint64_t *ret_cluster)
                              : snapshot_file_open(stream, s->path, &old, &why);
     const uint64_t revision = old.revision;
     const uint64_t cluster = old.cluster;
-    const bool foreign = cluster != 0 && s->file.cluster != 0 && cluster != s->file.cluster;
+    const uint64_t own = s->file.cluster != 0 ? s->file.cluster : s->source;
+    const bool foreign = cluster != 0 && cluster != own;
     snapshot_file_release(&old);
     const bool opened = err == OK;
     if (revision > s->file.revision || foreign) { /* Only now is the whole file worth checking. */
@@ -413,8 +418,8 @@ static int keep_replaced(const struct save *s, uint64_t cluster)
         (void) unlink(name); /* It is empty. */
         return cannot_write(s, number);
     }
-    cli_note("synod %s: warning: %s was a backup of another cluster, or from before a restore, so "
-             "it is kept as %s",
+    cli_note("synod %s: warning: %s may be the last backup of another cluster, or from before a "
+             "restore, so it is kept as %s",
              s->cli->command->name, s->path, name);
     return durable_sync_parent(name) ? CLI_OK : cannot_write(s, errno);
 }
