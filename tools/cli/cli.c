@@ -182,12 +182,13 @@ static char **command_first(struct cli *cli, int argc, char **argv)
 
 /* ---- Running ---- */
 
-/* Returns the text of cli->retyped. */
-static const char *retype(struct cli *cli, const char *line, const struct cli_args *args)
+/* Sets cli->retyped and its parts. */
+static void retype(struct cli *cli, const char *who, const struct cli_args *args)
 {
     const struct cli_command *c = cli->command;
+    const char *line = "";
     if (args->words_count > 0 && c->words == WORD_TEXT) {
-        return NULL;
+        return;
     }
     for (uint32_t i = 0; i < args->words_count; i++) {
         line = cli_format(cli, "%s %s", line, shell_word(args->words[i]).text);
@@ -197,7 +198,9 @@ static const char *retype(struct cli *cli, const char *line, const struct cli_ar
         line = v->set ? cli_format(cli, "%s --%s", line, c->flags[i].name) : line;
         line = v->text != NULL ? cli_format(cli, "%s %s", line, shell_word(v->text).text) : line;
     }
-    return line;
+    cli->arguments = line;
+    cli->names_dir = cli_flag_is_set(cli, args, "dir");
+    cli->retyped = cli_format(cli, "%s%s", who, line);
 }
 
 static int find_cluster(struct cli *cli, const char *who, const struct cli_args *args)
@@ -332,7 +335,7 @@ static int run_command(struct cli *cli, int argc, char **argv)
         code = take_common(cli, &args.values[c->flags_count]);
     }
     code = code != CLI_OK ? code : expand_paths(cli, who, &args);
-    cli->retyped = retype(cli, who, &args);
+    retype(cli, who, &args);
     code = code != CLI_OK ? code : find_cluster(cli, who, &args);
     return code == CLI_OK ? c->run(cli, &args) : code;
 }

@@ -75,6 +75,8 @@ struct cli {
     char *const *words;   /* the arguments of the command, which messages may quote */
     uint32_t words_count;
     const char *retyped;  /* its line without the common flags; NULL if that may hold a secret */
+    const char *arguments; /* the words and flags of `retyped`, each after a space */
+    bool names_dir;        /* Those flags include --dir. */
     struct buf out;       /* stdout, see cli_flush */
     uint32_t columns;     /* the width of the terminal at stdout; 0: the bytes stay exact */
     bool out_failed;      /* nobody reads it any more, or the disk is full */

@@ -76,6 +76,9 @@ def test_another_user_is_sent_to_the_owner():
 
         for words in "down", "up", "heal", "stop leader", "start n1", "pause n1", "logs leader":
             assert f"user root, so run: sudo {program} cluster {words} --dir {c.dir}\n" in said(f"cluster {words}")
+        line, env = [program, "cluster", "up", "--config", "a --dir b"], {"SYNOD_CLUSTER_DIR": c.dir}
+        odd = subprocess.run(line, env=env, user=NOBODY, group=NOBODY, capture_output=True, text=True, check=False)
+        assert odd.stderr.endswith(f' --config "a --dir b" --dir {c.dir}\n'), odd
         assert "user root" in said("cluster status", REFUSED)
         assert "user root" in said("get k")
         Path(c[1].data_dir, "lock").chmod(0o644)

@@ -33,11 +33,10 @@ static const char *line_for_sudo(const struct cluster *c)
     char real[PATH_MAX];
     const struct cli_env *env = c->cli->env;
     const bool searched = strchr(env->name, '/') == NULL && realpath(env->program, real) != NULL;
-    const char *line = text_in(c->arena, "%s%s", shell_word(searched ? real : env->name).text,
-                               c->cli->retyped + strlen("synod"));
-    return strstr(line, " --dir ") != NULL
-               ? line
-               : text_in(c->arena, "%s --dir %s", line, shell_word(c->dir).text);
+    const char *line = text_in(c->arena, "%s %s%s", shell_word(searched ? real : env->name).text,
+                               c->cli->command->name, c->cli->arguments);
+    return c->cli->names_dir ? line
+                             : text_in(c->arena, "%s --dir %s", line, shell_word(c->dir).text);
 }
 
 const char *cluster_access_advice(const struct cluster *c, const char *path)
