@@ -309,6 +309,9 @@ int cli_snapshot_open_restored(struct cli *cli, struct snapshot_file *file);
 /* Makes what is missing there: the authority, the members, the user root. Gives an exit code. */
 int cli_cert_complete(struct cli *cli, const char *dir, const struct config *c);
 
+/* Returns the paths that cli_cert_complete would create, with the directory last, and then NULL. */
+const char *const *cli_cert_missing(struct cli *cli, const char *dir, const struct config *c);
+
 /* ---- cli_lease.c ---- */
 
 /* The hexadecimal id of a lease. Gives an exit code. */

@@ -65,6 +65,13 @@ def test_a_start_that_cannot_succeed_changes_no_file(old, tmp_path, text, busy, 
         assert b"nothing was deleted" in done.stderr and files_of(old) == before
 
 
+@pytest.mark.parametrize("text", ["node: {trace: DIR}", "storage: {state: memory}"])
+def test_a_refused_start_with_tls_leaves_no_certificate_for_the_old_cluster(old, tmp_path, text):
+    before = files_of(old)
+    done = fresh(old, tmp_path, text, "--tls", "--restore", f"{old.dir}/backup")
+    assert done.returncode == LOCAL and files_of(old) == before, done
+
+
 def test_the_check_knows_the_directories_and_certificates_that_the_start_creates(tmp_path):
     with LocalCluster(nodes=1) as c:
         c.command("up", "-d", "--config", c.config_path)
@@ -72,3 +79,7 @@ def test_the_check_knows_the_directories_and_certificates_that_the_start_creates
         done = fresh(c, tmp_path, TWO + "node: {trace: 'DIR/{name}/trace'}", "--tls")
         assert done.returncode == OK and Path(c.dir, "n2/trace").exists(), done
         assert b"deleted the old data in " in done.stderr
+        c.command("down")
+        before = files_of(c)  # A refusal removes only the certificate of the new name.
+        assert fresh(c, tmp_path, TWO.replace("n2", "n3") + "node: {trace: DIR}").returncode == LOCAL
+        assert files_of(c) == before

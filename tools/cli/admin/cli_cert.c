@@ -1,9 +1,11 @@
 /*
  * cli_cert.c - `synod cert`: a directory with an authority, and certificates of nodes and users.
  */
+#include <errno.h>
 #include <glob.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -129,6 +131,31 @@ static int issue_cluster(const struct issuer *is, const struct config *c, bool a
 int cli_cert_complete(struct cli *cli, const char *dir, const struct config *c)
 {
     return issue_cluster(&(struct issuer){.cli = cli, .dir = dir, .days = DAYS_DEFAULT}, c, false);
+}
+
+/* Returns the new end of the list. */
+static const char **add_if_missing(const char **end, const char *path)
+{
+    struct stat st;
+    *end = path;
+    return lstat(path, &st) != 0 && errno == ENOENT ? end + 1 : end;
+}
+
+const char *const *cli_cert_missing(struct cli *cli, const char *dir, const struct config *c)
+{
+    struct tls_files files[NODES_MAX + 2] = {cli_cert_files(cli, dir, "", "ca"),
+                                             cli_cert_files(cli, dir, CLI_CERT_USER, "root")};
+    uint32_t count = 2;
+    for (uint32_t i = 0; i < c->cluster.members_count; i++) {
+        files[count++] = cli_cert_files(cli, dir, CLI_CERT_NODE, c->cluster.members[i].name);
+    }
+    const char **paths = arena_alloc(&cli->arena, (2 * count + 2) * sizeof *paths);
+    const char **end = paths;
+    for (uint32_t i = 0; i < count; i++) {
+        end = add_if_missing(add_if_missing(end, files[i].cert), files[i].key);
+    }
+    *add_if_missing(end, dir) = NULL;
+    return paths;
 }
 
 /* Goes on behind one that fails. */

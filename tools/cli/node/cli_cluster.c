@@ -318,14 +318,24 @@ static int check_old_data(const struct cluster *c, const struct config *wanted, 
 static int start_over(const struct cluster *c, struct config *wanted, bool restores)
 {
     const bool had_data = !cluster_is_new(c);
+    const char *certs = cluster_path(c, CLI_CERT_DIR, "");
+    const char *const *missing = cli_cert_missing(c->cli, certs, wanted);
     int code = c->config == NULL ? CLI_OK : start_check_successor(c, wanted, restores);
     if (code != CLI_OK) {
         cli_note("nothing was deleted, because the new cluster could not start");
-        return code;
+    } else {
+        code = cluster_delete_data(c, restores ? wanted : NULL);
     }
-    code = cluster_delete_data(c, restores ? wanted : NULL);
     if (code == CLI_OK && had_data) {
         cli_note("deleted the old data in %s", c->dir);
+    }
+    /* The check creates certificates, with which the old cluster would turn to TLS. */
+    bool removed = false;
+    for (; code != CLI_OK && *missing != NULL; missing++) {
+        removed |= remove(*missing) == 0;
+    }
+    if (removed) {
+        cli_note("removed the new certificates from %s again", certs);
     }
     return code;
 }

@@ -31,8 +31,9 @@ static int check_path(const struct cluster *c, const char *path, mode_t type)
     if (usable) {
         return CLI_OK;
     }
-    return cli_fail(c->cli, CLI_LOCAL, "a node cannot write to %s: %s; correct that, or %s", path,
-                    strerror(errno), c->config->file);
+    return cli_fail(c->cli, CLI_LOCAL,
+                    "a node cannot write to %s: %s; correct that, or choose another path", path,
+                    strerror(errno));
 }
 
 /* A port that is in use passes, because the node itself may have it. */
