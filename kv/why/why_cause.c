@@ -126,6 +126,17 @@ static const char *tell_others(const struct scene *s, const Api__ConfigurationMe
     return stuck == NULL ? NULL : text_in(s->arena, "at %s, %.60s", s->who, stuck);
 }
 
+const Api__ConfigurationMember *why_old_data(const struct why_view *own)
+{
+    for (size_t i = 0; !why_has_begun(own) && i < own->known->n_members; i++) {
+        const Api__ConfigurationMember *m = own->known->members[i];
+        if (strstr(m->link_error, "has the data of a cluster") != NULL) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
 const char *why_cause(const struct why_views *views, struct arena *arena)
 {
     ASSERT(views->count > 0);
@@ -137,12 +148,10 @@ const char *why_cause(const struct why_views *views, struct arena *arena)
     struct scene s = {.views = views, .arena = arena, .who = why_name(self, arena)};
     sort_voters(&s);
     if (!why_has_begun(own)) {
-        for (uint32_t i = 0; i < s.missing.count; i++) {
-            const Api__ConfigurationMember *m = s.missing.at[i];
-            if (strstr(m->link_error, WHY_OLD_DATA) != NULL) {
-                return text_in(arena, "%s cannot bootstrap with %s: %.300s", s.who,
-                               why_name(m, arena), m->link_error);
-            }
+        const Api__ConfigurationMember *m = why_old_data(own);
+        if (m != NULL) {
+            return text_in(arena, "%s cannot bootstrap with %s: %.300s", s.who, why_name(m, arena),
+                           m->link_error);
         }
         return s.missing.count == 0
                    ? why_not_begun(own)

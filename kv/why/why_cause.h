@@ -6,8 +6,8 @@
 
 #include "kv/why/why.h"
 
-/* A link error has these words if the other node has the data of an older cluster. */
-#define WHY_OLD_DATA "has the data of a cluster"
+/* Returns a member whose data from an older cluster keeps the node from bootstrapping, or NULL. */
+const struct Api__ConfigurationMember *why_old_data(const struct why_view *own);
 
 /* Returns a clause from the arena, such as "n1 is cut off from n2 and n3, so it has no quorum", or
  * NULL if the views show no cause. The first view is that of the node that got the call, and the

@@ -11,7 +11,6 @@
 #include "tools/cli/cli_internal.h"
 #include "tools/cli/failure_cause.h"
 #include "tools/cli/terminal.h"
-#include "kv/why/why_cause.h"
 #include "net/http/grpc.h"
 #include "proto/pb.h"
 #include "proto/pb_json.h"
@@ -191,8 +190,7 @@ static const char *add_cause(struct cli *cli, const struct client_result *result
         failure_cause_find(cli_client_options(cli), (uint32_t) result->endpoint, &cli->arena);
     if (cause.text != NULL) {
         text_add(text, "%.1000s%s", cause.text, separator(cli)); /* The outcome must still fit. */
-        if (strstr(cause.text, WHY_OLD_DATA) != NULL &&
-            strstr(result->text, "'synod cluster init'") != NULL) {
+        if (cause.old_data && strstr(result->text, "'synod cluster init'") != NULL) {
             return "the cluster is not bootstrapped"; /* The server's advice would not help. */
         }
     }

@@ -84,5 +84,6 @@ struct failure_cause failure_cause_find(struct client_options options, uint32_t 
     }
     ask(&options, &views, arena);
     return (struct failure_cause) {.text = why_cause(&views, arena),
-                                   .leaderless = why_quorum(&views).leaderless};
+                                   .leaderless = why_quorum(&views).leaderless,
+                                   .old_data = why_old_data(views.at) != NULL};
 }

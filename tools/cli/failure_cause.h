@@ -14,6 +14,7 @@
 struct failure_cause {
     const char *text; /* a clause from the arena, or NULL if no cause was found */
     bool leaderless;  /* The node has responded, and its engine has no leader. */
+    bool old_data;    /* The node cannot bootstrap, because a member has an older cluster's data. */
 };
 
 /* `options` are those of the client whose call has failed at the endpoint with this index. */
