@@ -13,6 +13,7 @@ struct budget budget_plan(size_t total)
                        .waiting = total / 4,
                        .answers = total / 4,
                        .output = total / 32,
+                       .held = total / 2,
                        .writes = total / 2,
                        .results = total / 4,
                        .events = total / 4};

@@ -17,6 +17,10 @@ struct budget {
     size_t answers; /* encoded answers; once the connections cost this much, most are streamed */
     size_t output;  /* the output buffers of connections with streams */
 
+    /* Writes that wait for their results' memory borrow from those pools. Their connections are
+     * paused at a quarter of this size, and only beyond it is such a write refused. */
+    size_t held;
+
     /* The replica keeps these three pools beside the total. */
     size_t writes;  /* the results of writes, at the most that they may take (result_gate.h) */
     size_t results; /* large answers that are being collected or streamed */

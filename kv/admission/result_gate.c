@@ -11,8 +11,11 @@ enum {
      * result that outgrows this part is large enough for result_queue.h to limit it. */
     WRITE_SHARE = 8,
     OVERDRAFT = 2, /* times the pool */
-    CROWDED_BYTES = 64 * 1024,
-    STALLED_S = 5,
+    OVERDRAFT_SHARE = 16,
+    SMALL_BYTES = 8 * 1024,
+    CALL_BYTES = 1024, /* what a held write takes beside its request */
+    CROWDED_BYTES = 16 * 1024,
+    STALLED_S = 30, /* Buffers hide the progress of a slow reader for many seconds. */
 };
 
 static bool is_full(const struct result_gate *g)
@@ -26,10 +29,26 @@ static bool has_share(const struct result_gate *g, struct result_account *accoun
     return account->reserved <= free / FREE_SHARE && !g->backed_up(account);
 }
 
+static size_t reservation(const struct result_gate *g, const struct result_ticket *t)
+{
+    return u64_min(t->result_bytes, g->budget->writes / WRITE_SHARE);
+}
+
+/* The write's own size counts, so large results leave the end of the overdraft to small ones. */
+static bool may_overdraw(const struct result_gate *g, const struct result_ticket *t)
+{
+    if (t->result_bytes > SMALL_BYTES && round_robin_waits(&g->share->root, FAIR_RESULT)) {
+        return false;
+    }
+    const size_t own = t->account->reserved + reservation(g, t);
+    return g->reserved + OVERDRAFT_SHARE * own <= OVERDRAFT * g->budget->writes &&
+           !g->backed_up(t->account);
+}
+
 void result_gate_reserve(struct result_gate *g, struct result_ticket *t)
 {
     if (t->reserved == 0) {
-        t->reserved = u64_min(t->result_bytes, g->budget->writes / WRITE_SHARE);
+        t->reserved = reservation(g, t);
         t->account->reserved += t->reserved;
         g->reserved += t->reserved;
     }
@@ -39,8 +58,8 @@ static void unhold(struct result_gate *g, struct result_ticket *t, uint64_t cost
 {
     struct result_account *account = t->account;
     list_remove(&t->node);
-    account->held_bytes -= t->request_bytes;
-    g->held_bytes -= t->request_bytes;
+    account->held_bytes -= CALL_BYTES + t->request_bytes;
+    g->held_bytes -= CALL_BYTES + t->request_bytes;
     if (list_node_linked(&account->turn.node) && (cost > 0 || list_empty(&account->held))) {
         round_robin_remove(&account->turn, cost);
     }
@@ -58,14 +77,14 @@ bool result_gate_enter(struct result_gate *g, struct result_account *account,
     }
     const bool first =
         list_empty(&account->held) && !round_robin_waits(&g->share->root, FAIR_RESULT);
-    if (first && !is_full(g) && has_share(g, account)) {
+    if ((first && !is_full(g) && has_share(g, account)) || may_overdraw(g, t)) {
         result_gate_reserve(g, t);
         g->count++;
         return true;
     }
     list_push_back(&account->held, &t->node);
-    account->held_bytes += t->request_bytes;
-    g->held_bytes += t->request_bytes;
+    account->held_bytes += CALL_BYTES + t->request_bytes;
+    g->held_bytes += CALL_BYTES + t->request_bytes;
     result_gate_offer(g, account);
     return false;
 }
@@ -92,6 +111,27 @@ void result_gate_offer(struct result_gate *g, struct result_account *account)
     }
 }
 
+static struct result_ticket *oldest(const struct result_account *account)
+{
+    return list_entry(list_first(&account->held), struct result_ticket, node);
+}
+
+static struct result_ticket *release(struct result_gate *g, struct result_ticket *t, uint64_t cost)
+{
+    unhold(g, t, cost);
+    result_gate_reserve(g, t);
+    g->count++;
+    return t;
+}
+
+struct result_ticket *result_gate_overdraw(struct result_gate *g, struct result_account *account)
+{
+    if (list_empty(&account->held) || !may_overdraw(g, oldest(account))) {
+        return NULL;
+    }
+    return release(g, oldest(account), 0);
+}
+
 struct result_ticket *result_gate_next(struct result_gate *g)
 {
     struct result_account *account =
@@ -100,10 +140,7 @@ struct result_ticket *result_gate_next(struct result_gate *g)
         round_robin_remove(&account->turn, 0);
         return NULL;
     }
-    struct result_ticket *t = list_entry(list_first(&account->held), struct result_ticket, node);
-    unhold(g, t, ROUND_ROBIN_QUANTUM);
-    result_gate_reserve(g, t);
-    g->count++;
+    struct result_ticket *t = release(g, oldest(account), ROUND_ROBIN_QUANTUM);
     result_gate_offer(g, account);
     return t;
 }
@@ -113,14 +150,18 @@ bool result_gate_due(const struct result_gate *g)
     return round_robin_waits(&g->share->root, FAIR_RESULT) && !is_full(g);
 }
 
+bool result_gate_congested(const struct result_gate *g)
+{
+    return g->held_bytes > g->budget->held / 4;
+}
+
 bool result_gate_crowded(const struct result_gate *g, const struct result_account *account)
 {
-    return account->held_bytes > CROWDED_BYTES && g->held_bytes > g->budget->waiting;
+    return account->held_bytes > CROWDED_BYTES && result_gate_congested(g);
 }
 
 bool result_gate_evicts(const struct result_gate *g, const struct result_account *account)
 {
     const bool scarce = g->reserved > g->budget->writes / 4 * 3;
-    return account->stalled_s >= STALLED_S &&
-           ((scarce && account->reserved > 0) || result_gate_crowded(g, account));
+    return account->stalled_s >= STALLED_S && scarce && account->reserved > 0;
 }

@@ -6,13 +6,14 @@
  *
  * A connection may reserve a quarter of what is free in budget.writes, as in api_memory.c. So one
  * that reads slowly or not at all holds up its own writes, and leaves room for others. If the pool
- * is full, the connections take turns (round_robin.h). Before it comes to that, those that have
- * stopped reading are closed.
+ * is full, the connections take turns (round_robin.h), and those that have stopped reading are
+ * closed. Slow readers can keep the pool full for long. So a connection that has reserved little
+ * may overdraw the pool, and for a small result even while others wait for their turns.
  *
- * Held requests take memory, too. But their connection must be read, because its responses may wait
- * for a WINDOW_UPDATE. So flow control keeps further requests at the client. Holding a write whose
- * request is about as large as its result would save nothing, and the limits on requests bound such
- * writes in the log. So they reserve only when their responses wait, and may overdraw the pool.
+ * Held requests take memory, too. So a connection with many is not read, or gets no more window if
+ * its responses wait for a WINDOW_UPDATE. Holding a write whose request is about as large as its
+ * result would save nothing, and the limits on requests bound such writes in the log. So they
+ * reserve only when their responses wait, and may overdraw the pool.
  */
 #ifndef SYNOD_KV_ADMISSION_RESULT_GATE_H
 #define SYNOD_KV_ADMISSION_RESULT_GATE_H
@@ -24,7 +25,7 @@
 struct result_account {
     struct list held; /* of struct result_ticket, the oldest first */
     struct round_robin_item turn;
-    size_t held_bytes; /* the size of the held requests */
+    size_t held_bytes; /* the memory of the held writes */
     size_t reserved;
     uint32_t stalled_s; /* The owner counts for how long the client has left responses unread. */
 };
@@ -60,14 +61,19 @@ void result_gate_reserve(struct result_gate *g, struct result_ticket *t);
 /* The call of a ticket with an account has ended. */
 void result_gate_leave(struct result_gate *g, struct result_ticket *t);
 
-/* Call this whenever a call of the connection has ended, or its output has been sent. */
+/* Whenever a call of the connection has ended, or its output has been sent, take the writes that
+ * pass without a turn until there is none. Then offer the others for a turn. */
+struct result_ticket *result_gate_overdraw(struct result_gate *g, struct result_account *account);
 void result_gate_offer(struct result_gate *g, struct result_account *account);
 
 /* Returns a held write that passes now, or NULL. Call it while result_gate_due. */
 struct result_ticket *result_gate_next(struct result_gate *g);
 bool result_gate_due(const struct result_gate *g);
 
-/* Whether flow control should keep further requests from the connection. */
+/* Whether so many writes are held that all connections should be read in small steps. */
+bool result_gate_congested(const struct result_gate *g);
+
+/* Whether further requests of the connection should stay at the client. */
 bool result_gate_crowded(const struct result_gate *g, const struct result_account *account);
 
 /* Whether the connection has stopped reading, and has to give its memory to others. */

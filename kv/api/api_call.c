@@ -190,6 +190,10 @@ void api_fail(struct api_call *call, int err)
     struct api_error error = api_error_of(err);
     if (err == ERR_UNREADABLE) {
         error.text = api_unreadable_text(call->api);
+    } else if (err == ERR_TOO_LARGE && call->tag == TAG_PUT) {
+        error.text = REFUSAL_OWN "the lease would have too many keys to expire within a node's "
+                                 "memory, or ignore_value would copy too large a value; nothing "
+                                 "was changed; use another lease, or send the value";
     }
     if (err == ERR_FORMAT_OLD && call->stream == NULL) {
         (void) api_refuse_format(call, request_format(call->tag), 0); /* always OK */

@@ -159,11 +159,15 @@ int api_connection_feed(struct api_connection *c, struct bytes in)
 
 bool api_connection_full(const struct api_connection *c)
 {
-    return http1_full(&c->http1) || read_gate_closed(&c->api->share.gate, &c->gate);
+    return http1_full(&c->http1) || read_gate_closed(&c->api->share.gate, &c->gate) ||
+           api_results_pause(c);
 }
 
 size_t api_connection_read_size(const struct api_connection *c, size_t size)
 {
+    if (result_gate_congested(&c->api->share.results)) {
+        size = u64_min(size, GRPC_RATION);
+    }
     return read_gate_size(&c->api->share.gate, &c->gate, size);
 }
 

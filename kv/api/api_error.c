@@ -79,8 +79,8 @@ static const struct {
       "free 100 MB and twice storage.state_write_buffer_bytes there, then run 'synod defrag'"}},
     {ERR_TOO_LARGE,
      {GRPC_RESOURCE_EXHAUSTED, REFUSAL_LARGE_DELETE
-      ", now or when their lease expires; nothing was changed; for a put, use another lease; for a "
-      "delete, do it in parts, as with 'synod del KEY --prefix --in-parts'"}},
+      ", now or when their lease expires; nothing was changed; spread puts over more leases, or "
+      "delete in parts, as with 'synod del KEY --prefix --in-parts'"}},
     {ERR_VIEW_LOST,
      {GRPC_UNAVAILABLE,
       "synod: this node aborted the call, because the client read too slowly or the node is "

@@ -95,6 +95,7 @@ static int own_set(struct api_stream *s, struct bytes own, uint64_t size)
     s->call->connection->requests += s->own.cap - cap;
     if (err == OK) {
         s->piece = buf_bytes(&s->own);
+        s->call->answering = true;
     }
     return err;
 }

@@ -30,6 +30,7 @@ void api_results_init(struct api *a)
     struct api_share *s = &a->share;
     s->results =
         (struct result_gate) {.budget = &s->budget, .share = &s->accounts, .backed_up = backed_up};
+    list_init(&s->held);
 }
 
 int api_write(struct api_call *call, const struct ProtobufCMessage *request)
@@ -43,10 +44,11 @@ int api_write(struct api_call *call, const struct ProtobufCMessage *request)
         result_gate_enter(&a->share.results, &call->share.flow->results, t)) {
         return api_submit(call);
     }
-    /* Flow control lets a window of requests through from each connection. Closing a connection
-     * for those would lose the responses of its applied writes. */
+    list_push_back(&a->share.held, &call->node);
+    /* Some connections cannot be paused. Closing one for its held writes would lose the responses
+     * of its applied writes. */
     api_connection_count(call->connection);
-    if (a->bytes > api_bytes_max(a) / 8 * 7) {
+    if (a->share.results.held_bytes > a->share.budget.held || a->bytes > api_bytes_max(a) / 8 * 7) {
         a->share.refused_bytes++;
         fair_count(&call->share.flow->account, FAIR_REFUSED, 1);
         return ERR_TOO_MANY_REQUESTS;
@@ -54,17 +56,50 @@ int api_write(struct api_call *call, const struct ProtobufCMessage *request)
     return OK;
 }
 
+static void begin(struct result_ticket *t)
+{
+    struct api_call *call = container_of(t, struct api_call, share.result);
+    struct api *a = call->api;
+    list_remove(&call->node);
+    /* A call that has waited for other responses gets a new request timeout. One that has waited
+     * for a leader does not. */
+    const bool in_time =
+        a->lost_us == UINT64_MAX ? api_keep_deadline(call) : a->node.clock_us < call->deadline_us;
+    const int err = in_time && !api_given_up(call) ? api_submit(call) : api_share_expired(a);
+    api_mark_dirty(call->connection); /* for api_results_resume */
+    if (err != OK) {
+        api_fail(call, err);
+    }
+}
+
+/* Whether further requests should stay at the client. A renewal must always get through. */
+static bool is_crowded(const struct api_connection *c)
+{
+    LIST_FOR_EACH(&c->flows, node) {
+        if (result_gate_crowded(&c->api->share.results, account_at(node))) {
+            return c->gate.renewals == 0;
+        }
+    }
+    return false;
+}
+
 void api_results_resume(struct api_connection *c)
 {
     struct result_gate *g = &c->api->share.results;
-    bool crowded = false;
     LIST_FOR_EACH(&c->flows, node) {
+        for (struct result_ticket *t; (t = result_gate_overdraw(g, account_at(node))) != NULL;) {
+            begin(t);
+        }
         result_gate_offer(g, account_at(node));
-        crowded = crowded || result_gate_crowded(g, account_at(node));
     }
     if (c->grpc != NULL) {
-        grpc_withhold(c->grpc, crowded && c->gate.renewals == 0);
+        grpc_withhold(c->grpc, is_crowded(c));
     }
+}
+
+bool api_results_pause(const struct api_connection *c)
+{
+    return c->grpc != NULL && is_crowded(c) && !grpc_awaits_window(c->grpc);
 }
 
 void api_results_progress(struct api_connection *c)
@@ -88,17 +123,14 @@ static void review(struct api_connection *c)
     }
 }
 
-static void begin(struct api_call *call)
+static void expire(struct api *a)
 {
-    struct api *a = call->api;
-    /* A call that has waited for other responses gets a new request timeout. One that has waited
-     * for a leader does not. */
-    const bool in_time =
-        a->lost_us == UINT64_MAX ? api_keep_deadline(call) : a->node.clock_us < call->deadline_us;
-    const int err = in_time && !api_given_up(call) ? api_submit(call) : api_share_expired(a);
-    api_mark_dirty(call->connection); /* for api_results_resume */
-    if (err != OK) {
-        api_fail(call, err);
+    LIST_FOR_EACH_SAFE(&a->share.held, node, after) {
+        struct api_call *call = list_entry(node, struct api_call, node);
+        if (a->node.clock_us >= call->deadline_us) {
+            fair_count(&call->share.flow->account, FAIR_REFUSED, 1);
+            api_fail(call, api_share_expired(a));
+        }
     }
 }
 
@@ -113,12 +145,13 @@ void api_results_work(struct api *a)
     while (result_gate_due(&s->results)) {
         struct result_ticket *t = result_gate_next(&s->results);
         if (t != NULL) {
-            begin(container_of(t, struct api_call, share.result));
+            begin(t);
         }
     }
     if (a->node.now_us >= review_at_us(s)) {
         s->review_us = a->node.now_us + REVIEW_US;
         s->reviewed = true;
+        expire(a);
         LIST_FOR_EACH(&a->connections, node) {
             review(container_of(node, struct api_connection, node));
         }

@@ -19,7 +19,8 @@ struct pb_gap;
 void state_stream_above(struct state *s, size_t size);
 
 /* While this is on, a streamed result also reads its values when it measures them. So a damaged row
- * fails the call before its response begins, when a client can still try another node. */
+ * fails the call before its response begins, when a client can still try another node. That
+ * leaves out the results of commands that have changed keys, which no client may repeat. */
 void state_stream_check_rows(struct state *s, bool on);
 
 /* Returns the size of the rows that the result is missing, as far as the index knows it. */

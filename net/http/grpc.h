@@ -250,6 +250,9 @@ void grpc_hold(struct grpc *g, uint32_t call, bool held);
  * bytes of messages come, but all other frames still do. */
 void grpc_withhold(struct grpc *g, bool withholds);
 
+/* Whether the connection or a call can send no more until the peer's WINDOW_UPDATE is read. */
+bool grpc_awaits_window(const struct grpc *g);
+
 /* Server: while a connection is rationed, the window of its streams is this size. A message of at
  * least this size is large, and comes no further until it is granted. */
 enum { GRPC_RATION = 16 * 1024 };

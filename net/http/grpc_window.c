@@ -37,6 +37,18 @@ void grpc_withhold(struct grpc *g, bool withholds)
     }
 }
 
+bool grpc_awaits_window(const struct grpc *g)
+{
+    void *found = NULL;
+    for (size_t cursor = 0; map_next(&g->calls, &cursor, NULL, &found);) {
+        const struct grpc_call *call = found;
+        if (nghttp2_session_get_stream_remote_window_size(g->session, (int32_t) call->id) == 0) {
+            return true;
+        }
+    }
+    return nghttp2_session_get_remote_window_size(g->session) <= 0;
+}
+
 void grpc_window_used(struct grpc *g, struct grpc_call *call, size_t size)
 {
     grpc_window_shared_used(g, size);

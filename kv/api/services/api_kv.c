@@ -63,7 +63,6 @@ static void pager_send(struct api_call *call, const struct replica_reply *reply)
     api__range_stream_response__init(&p->response);
     p->response.range_response = page;
     p->reading = false;
-    call->answering = true;
     api_wake(call);
     if (api_is_large(call->api, reply->result)) {
         p->large = api_large_new_take(call, reply->result, &p->response.base);

@@ -52,8 +52,11 @@ def test_clients_that_read_nothing_are_closed_and_others_go_on(c):
             stack.callback(burst.close)
         pump_until(deaf, lambda: not any(burst.output for burst in deaf), "the requests to leave")
         assert c.cli("put", "plain", "1").returncode == OK
+        swap = stack.enter_context(contextlib.closing(Burst(c[1], [put_and(GETS[0])] * 100, reads=True)))
+        pump_until([*deaf, swap], swap.done, "the small responses")
+        assert not swap.closed and len(swap.answered) == 100
+        pump_until(deaf, lambda: any(burst.closed for burst in deaf), "a connection to be closed")
         honest = stack.enter_context(contextlib.closing(Burst(c[1], [put_and(LIST)] * 100, reads=True)))
         pump_until([*deaf, honest], honest.done, "the responses")
         assert not honest.closed and len(honest.answered) == 100
-        pump_until(deaf, lambda: any(burst.closed for burst in deaf), "a connection to be closed")
         c[1].says("has stopped reading")

@@ -114,13 +114,32 @@ TEST(test_result_gate_many_connections_stay_in_the_pool_and_parties_take_turns)
         burst(i, RESULT);
     }
     assert_int_equal(burst(0, RESULT), 0);
-    assert_int_equal(gate.reserved, POOL);
+    assert_in_range(gate.reserved, POOL, 2 * POOL);
     assert_null(next());
-    close_flow(1);
+    for (uint32_t i = 1; gate.reserved > POOL - 2 * RESULT; i++) {
+        close_flow(i);
+    }
     next();
     next();
     assert_int_equal(accounts[0].reserved, RESULT);
     assert_int_equal(accounts[FLOWS - 1].reserved, 0);
+}
+
+TEST(test_result_gate_small_results_overdraw_a_full_pool_without_a_turn)
+{
+    enum { SMALL = 3000 };
+    for (uint32_t i = 1; i < FLOWS; i++) {
+        burst(i, RESULT);
+    }
+    const uint32_t passed = burst(0, SMALL);
+    assert_in_range(passed, 5, POOL / 16 / SMALL);
+    for (uint32_t i = passed; i < CALLS; i++) {
+        assert_null(result_gate_overdraw(&gate, &accounts[0]));
+        result_gate_leave(&gate, &tickets[0][i - passed]);
+        assert_ptr_equal(result_gate_overdraw(&gate, &accounts[0]), &tickets[0][i]);
+    }
+    close_flow(0);
+    assert_int_equal(burst(0, 3 * SMALL), 0);
 }
 
 TEST(test_result_gate_evicts_only_stalled_connections_and_only_if_memory_is_scarce)
@@ -131,7 +150,7 @@ TEST(test_result_gate_evicts_only_stalled_connections_and_only_if_memory_is_scar
     for (uint32_t i = 2; i < FLOWS; i++) {
         burst(i, RESULT);
     }
-    accounts[2].stalled_s = 4;
+    accounts[2].stalled_s = 29;
     accounts[FLOWS - 1].stalled_s = 1000; /* it has reserved nothing */
     assert_true(result_gate_evicts(&gate, &accounts[1]));
     assert_false(result_gate_evicts(&gate, &accounts[2]));
@@ -143,6 +162,7 @@ TEST(test_result_gate_large_requests_wait_only_for_unread_responses)
     for (uint32_t i = 1; i < FLOWS; i++) {
         burst(i, RESULT);
     }
+    const size_t overdraft = 2 * POOL - gate.reserved;
     struct result_ticket *t = tickets[0];
     for (; t < tickets[0] + CALLS; t++) {
         *t = (struct result_ticket) {.request_bytes = RESULT, .result_bytes = RESULT};
@@ -153,5 +173,5 @@ TEST(test_result_gate_large_requests_wait_only_for_unread_responses)
             result_gate_reserve(&gate, t);
         }
     }
-    assert_int_equal(t - tickets[0], 100 + POOL / RESULT);
+    assert_int_equal(t - tickets[0], 100 + overdraft / RESULT);
 }

@@ -15,6 +15,7 @@
 enum { KEYS = 120, CALLS = 100, SECOND = 1000000, TOTAL = 1 << 21 };
 
 #define LIST API_OP(API_RANGE("k", API_TO("l")))
+#define SHORT_LIST API_OP(API_RANGE("k", API_TO("l"), .limit = 80))
 #define PUT_AND(value, ...) API_TXN(API_THEN(API_OP(API_PUT("a", value)), __VA_ARGS__))
 
 static struct front_call *calls[CALLS];
@@ -93,7 +94,7 @@ TEST(test_api_results_unread_responses_hold_only_writes_that_return_data)
     assert_passes(CLIENT_DELETE, API_DELETE("c"));
     assert_passes(CLIENT_LEASE_REVOKE, API_REVOKE(1));
     assert_passes(CLIENT_COMPACT, API_COMPACT(2));
-    assert_false(is_closed_after(20)); /* This is far beyond the request timeout. */
+    assert_false(is_closed_after(4));
     assert_int_equal(swap->status, FRONT_OPEN);
     assert_int_equal(take->status, FRONT_OPEN);
     assert_all_end(GRPC_OK);
@@ -126,6 +127,37 @@ TEST(test_api_results_held_write_whose_client_has_gone_is_never_applied)
     assert_int_equal(node_status().revision, revision);
 }
 
+TEST(test_api_results_held_write_is_refused_at_the_request_timeout)
+{
+    burst(CLIENT_TXN, PUT_AND("", LIST), true);
+    const int64_t revision = node_status().revision;
+    assert_false(is_closed_after(4));
+    assert_int_equal(calls[CALLS - 1]->status, FRONT_OPEN);
+    assert_false(is_closed_after(1));
+    assert_int_equal(calls[CALLS - 1]->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_false(is_closed_after(60)); /* One connection alone makes no memory scarce. */
+    grpc_hold(front.client, calls[0]->id, false);
+    front_settle();
+    assert_int_equal(calls[0]->status, GRPC_OK);
+    assert_int_equal(node_status().revision, revision);
+}
+
+TEST(test_api_results_small_writes_of_others_pass_a_full_pool)
+{
+    burst(CLIENT_TXN, PUT_AND(value_of(11000), SHORT_LIST), true);
+    assert_true(front.api->share.results.reserved > front.api->share.budget.writes);
+    const char *request =
+        "POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nContent-Length: 29\r\n\r\n"
+        "{\"key\":\"YQ==\",\"prev_kv\":true}";
+    struct api_connection other;
+    api_connection_init(front.api, &other);
+    assert_ok(api_connection_feed(&other, bytes_str(request)));
+    assert_int_equal(api_connection_output(&other).size, 0);
+    front_settle();
+    api_connection_release(&other);
+    assert_int_equal(node_status().revision, 1 + KEYS + CALLS + 1);
+}
+
 TEST(test_api_results_held_writes_wait_for_a_leader_only_once)
 {
     node_lead(0);
@@ -137,17 +169,29 @@ TEST(test_api_results_held_writes_wait_for_a_leader_only_once)
 TEST(test_api_results_flow_control_keeps_further_requests_at_the_client)
 {
     burst(CLIENT_TXN, PUT_AND(value_of(11000), LIST), true);
-    assert_in_range(front.connection.requests, TOTAL / 4, TOTAL / 8 * 3);
+    assert_in_range(front.connection.requests, TOTAL / 10, TOTAL / 4);
+    assert_false(api_connection_full(&front.connection)); /* A WINDOW_UPDATE has to be read. */
     assert_false(is_closed_after(4));
     assert_all_end(GRPC_OK);
 }
 
-TEST(test_api_results_client_is_closed_if_it_holds_much_and_stops_reading)
+TEST(test_api_results_connection_with_many_held_writes_is_not_read)
 {
-    burst(CLIENT_TXN, PUT_AND(value_of(11000), LIST), true);
-    assert_false(is_closed_after(4));
+    front.stalled = true;
+    burst(CLIENT_TXN, PUT_AND(value_of(11000), LIST), false);
+    assert_true(api_connection_full(&front.connection));
+    assert_int_equal(api_connection_read_size(&front.connection, SIZE_MAX), GRPC_RATION);
+    front.stalled = false;
+    assert_all_end(GRPC_OK);
+    assert_false(api_connection_full(&front.connection));
+}
+
+TEST(test_api_results_client_is_closed_if_it_holds_much_and_reads_nothing_for_30_s)
+{
+    burst(CLIENT_TXN, PUT_AND(value_of(11000), SHORT_LIST), true);
+    assert_false(is_closed_after(29));
     grpc_hold(front.client, calls[0]->id, false);
-    assert_false(is_closed_after(4));
+    assert_false(is_closed_after(29));
     front_pass(100 * SECOND); /* A node that was paused counts that as one second. */
     assert_null(api_greediest(front.api));
     assert_true(is_closed_after(2));
@@ -162,6 +206,7 @@ TEST(test_api_results_connection_with_renewals_is_refused_instead_of_withheld)
     front_send(renewals, API_KEEP_ALIVE(1));
     front_settle();
     assert_int_equal(renewals->count, 1);
+    assert_in_range(front.connection.requests, TOTAL / 4, TOTAL / 2);
     assert_int_equal(calls[CALLS - 1]->status, GRPC_RESOURCE_EXHAUSTED);
     assert_null(api_greediest(front.api));
 }
@@ -191,8 +236,7 @@ TEST(test_api_results_estimate_covers_the_result)
 
 TEST(test_api_results_large_requests_reserve_when_their_responses_wait)
 {
-    burst(CLIENT_TXN, PUT_AND(value_of(11000), API_OP(API_RANGE("k", API_TO("l"), .limit = 80))),
-          true);
+    burst(CLIENT_TXN, PUT_AND(value_of(11000), SHORT_LIST), true);
     assert_int_equal(node_status().revision, 1 + KEYS + CALLS);
     assert_in_range(front.api->share.results.reserved, front.connection.large_bytes / 2, TOTAL);
     assert_all_end(GRPC_OK);
