@@ -64,7 +64,9 @@ bool stand_in_differs(const struct compare_cell *a, const struct compare_cell *b
     for (uint32_t i = 0; i < SCENARIO_ROLES && a->holders.stand_in != b->holders.stand_in; i++) {
         const uint32_t in_a = with_alike(&a->script->scenario, a->holders.nodes[i]);
         const uint32_t in_b = with_alike(&a->script->scenario, b->holders.nodes[i]);
-        if (in_a != 0 && in_b != 0 && in_a != in_b) {
+        /* A role that falls on several kinds of node may do so at other times in each engine. */
+        const uint32_t like_first = with_alike(&a->script->scenario, in_a & -in_a);
+        if (in_a != 0 && in_b != 0 && (in_a != in_b || in_a != like_first)) {
             return true;
         }
     }

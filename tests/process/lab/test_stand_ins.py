@@ -41,6 +41,12 @@ def test_the_numbering_picks_no_winner(lines, priorities, ranked):
     assert is_ranked("s.json") == ranked == ("a stand-in was not like" not in said), said
 
 
+def test_a_role_that_falls_on_both_kinds_of_node_gets_no_verdict():
+    script = write("t.fault", f"{BASE}{FAR}{CRASH}\nat 1900ms pause leader for 20ms\npriorities 2 1 1\n")
+    expect(sim("compare", script, "-e", "paxos,raft", "--trials", 2, "-o", path("t")), GREEN)
+    assert not is_ranked("t.json")
+
+
 def test_a_baseline_remembers_its_roles_and_a_run_names_them():
     script = write("b.fault", f"{BASE}{FAR}{CRASH} follower\npriorities 1 2 1\n")
     expect(sim("compare", script, "-e", "raft", "--trials", 2, "-o", path("before")), GREEN)
