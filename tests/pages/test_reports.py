@@ -144,7 +144,7 @@ def test_of_two_cuts_the_wait_is_that_of_the_longest_pause_and_notes_have_code()
     cuts = "# The leader is cut off by `isolate`.\n" + SHORT + "at 1500ms isolate leader for 1s\nat 3s isolate leader for 1s\n"
     expect(sim("compare", write("cuts.fault", cuts), "-e", "raft", "--trials", 1, "-o", path("cuts")), GREEN)
     timeline = load("cuts")["scripts"][0]["engines"][0]["typical"]["timeline"]
-    _, ends = max((int(pause[1]), at) for at, text in timeline if (pause := re.match(r"a pause of (\d+)ms", text)))
+    _, ends = max((int(pause[1]), at) for at, text in timeline if (pause := re.match(r"a gap of (\d+)ms", text)))
     began = float(re.findall(r"election began at ([\d.]+)s", str([line for line in timeline if line[0] <= ends]))[-1])
     with view(path("cuts.html")) as page:
         said = page.find("p", "in the longest pause").text
