@@ -134,6 +134,16 @@ TEST(test_leader_review_leader_stays_and_is_healthy_if_nobody_can_do_better)
     }
 }
 
+/* Sooner or later, a ping leaves just before a value, and returns long before it has arrived. */
+TEST(test_leader_review_leader_stays_while_large_values_cross_equally_thin_links)
+{
+    static const char lines[] = "network delay 5ms rate 20000\n"
+                                "clients 1 keys 1 think 1s value 1MiB timeout 400s sticky on";
+    for (size_t i = 0; i < ARRAY_SIZE(ENGINES); i++) {
+        assert_int_equal(simulate(ENGINES[i], 420, lines).changes, 0);
+    }
+}
+
 TEST(test_leader_review_preferred_node_returns_once_it_is_well)
 {
     for (size_t i = 0; i < ARRAY_SIZE(ENGINES); i++) {

@@ -151,7 +151,7 @@ TEST(test_slow_links_value_of_a_node_behind_them_arrives)
     }
 }
 
-TEST(test_slow_links_snapshot_is_sent_once)
+TEST(test_slow_links_snapshot_stays_with_the_second_sender)
 {
     static const struct transfer cases[] = {
         {.lines = THIN AWAY TRIMS, .early = true},
@@ -161,7 +161,18 @@ TEST(test_slow_links_snapshot_is_sent_once)
     for (size_t i = 0; i < 3 * ARRAY_SIZE(cases); i++) {
         const struct outcome o = expect_crossings(ENGINES[i % 3], cases[i / 3], 1);
         assert_int_equal(o.result.marks[MARK_SNAPSHOT_WITHIN], 1);
-        assert_int_equal(o.result.marks[MARK_SNAPSHOT_SENDER_LOST], 0);
+        assert_int_equal(o.result.marks[MARK_SNAPSHOT_SENDER_LOST], 1);
+    }
+}
+
+TEST(test_slow_links_snapshot_comes_from_the_peer_with_the_fast_link)
+{
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(ENGINES); i++) {
+        const struct transfer t = {.lines = i < 3 ? AWAY TRIMS "at 9s link 1->3 rate 20000"
+                                                  : AWAY TRIMS "at 9s link 2->3 rate 20000",
+                                   .pieces = 96,
+                                   .early = true};
+        assert_in_range(simulate(ENGINES[i % 3], t).took_s, 0, 10);
     }
 }
 
@@ -180,6 +191,9 @@ TEST(test_slow_links_sender_that_fails_is_replaced_although_it_sends_entries)
         {"disk 1 hang-state for 60s", "disk 2 hang-state for 60s"},
         {"link 1->3 mtu 1500", "link 2->3 mtu 1500"},
         {"cut 3->1", "cut 3->2"},
+        /* The first sender is back when the second one has failed. */
+        {"disk 1 hang-state for 60s\nwhen chunk leaves disk 2 hang-state for 4s",
+         "disk 2 hang-state for 60s\nwhen chunk leaves disk 1 hang-state for 4s"},
     };
     for (size_t i = 0; i < 3 * ARRAY_SIZE(faults); i++) {
         uint64_t lost = 0;
@@ -194,12 +208,12 @@ TEST(test_slow_links_sender_that_fails_is_replaced_although_it_sends_entries)
                                        .early = true,
                                        .disturb = keep_putting};
             const struct outcome o = simulate(ENGINES[i % 3], t);
-            if (o.took_s > 12) {
+            if (o.took_s > (i < 9 ? 12 : 18)) {
                 fail_msg("%s needs %" PRIu64 " s:\n%s", ENGINES[i % 3], o.took_s, lines);
             }
             lost += o.result.marks[MARK_SNAPSHOT_SENDER_LOST];
         }
-        assert_int_equal(lost, 1);
+        assert_int_equal(lost, i < 9 ? 1 : 3);
     }
 }
 
@@ -229,6 +243,12 @@ TEST(test_slow_links_leader_that_a_member_cannot_hear_gives_way)
     for (size_t i = 0; i < 2; i++) {
         struct outcome o =
             simulate(ENGINES[i], (struct transfer) {.lines = THIN "at 11s cut 1->3"});
+        assert_int_equal(o.leaders, 1);
+        assert_true(o.led_us < 3 * SECOND);
+        /* A member that has restarted or paused makes nobody patient. */
+        o = simulate(ENGINES[i],
+                     (struct transfer) {.lines = THIN "at 4s crash 3 for 1s\nat 7s pause 3 for 1s\n"
+                                                      "at 9s transfer 2\nat 11s cut 2->3"});
         assert_int_equal(o.leaders, 1);
         assert_true(o.led_us < 3 * SECOND);
         /* The successor is patient, but not for long. */

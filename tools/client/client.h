@@ -23,11 +23,11 @@
  * has a current one from the last second, it waits for a probe of its node. If that node calls its
  * date old, the write asks all other endpoints at once, and goes to one with a current date. Once a
  * majority has answered without one, after a second, or in the last third of its time, the write
- * settles for an old date, which is safe but may be refused. If it is short of time, it takes that
- * date to a node that has only greeted so far. If all copies of a write are refused as expired, it
- * gets a new session and date. If even a date that it has just asked for is refused, the table
- * turns over faster than the client can follow. The write is then sent without a session, and gets
- * no second copy, as at etcd.
+ * settles for an old date, which is safe but may be refused. If its wait has run out within a
+ * second of an answer, it prefers a node that has only greeted so far. If all copies of a write are
+ * refused as expired, it gets a new session and date. If even a date that it has just asked for is
+ * refused, the table turns over faster than the client can follow. The write is then sent without a
+ * session, and gets no second copy, as at etcd.
  *
  * Late nodes. When a node is late, a call keeps its attempt open, asks the next one, and uses the
  * first answer. A node is late if it has not greeted a new connection within 250 ms, or has not

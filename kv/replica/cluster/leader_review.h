@@ -31,6 +31,7 @@ struct leader_review {
     uint64_t busy_us;       /* how long the event loop has worked in this round of gossip */
     uint64_t commit;        /* the commit index in the previous round */
     uint64_t patient_us;    /* Until then, a member that is heard does not count as cut off. */
+    uint64_t steady_us[NODES_MAX]; /* by peer.slot: for how long it has been a prompt neighbor */
 
     /* The evidence against this leader. Each time grows in a round in which its condition holds,
      * and shrinks in any other. */
