@@ -14,9 +14,10 @@
  * their disks and say to each other. A cluster runs one; CONTRIBUTING.md says how to make the
  * next. */
 #define FORMAT_FIRST 4
-#define FORMAT_NEWEST 6
+#define FORMAT_NEWEST 7
 #define FORMAT_VALUE_FILES 5 /* From this format on, large values go into value files. */
 #define FORMAT_DATED_SESSIONS 6 /* From this format on, a command may have TAG_DATED. */
+#define FORMAT_RESERVED_PROMISES 7 /* From this format on, a block of ballots counts as promised. */
 
 /* How a program refuses a newer format. It takes the cluster's number, and the program's. */
 #define FORMAT_LACKED                                                                              \

@@ -93,6 +93,9 @@
     X(PAXOS_READ_SAW_UNCHOSEN, "paxos_read_saw_unchosen", MARK_PAXOS)                              \
     /* a life began with accepted slots that are not known to be chosen */                         \
     X(PAXOS_ACCEPTED_RECOVERED, "paxos_accepted_recovered", MARK_PAXOS)                            \
+    /* A promise needs no write; a restarted acceptor refuses a ballot of its reserved block. */   \
+    X(PAXOS_PROMISE_RESERVED, "paxos_promise_reserved", MARK_PAXOS)                                \
+    X(PAXOS_BLOCK_REFUSES, "paxos_block_refuses", MARK_PAXOS)                                      \
     /* Multi-Paxos. */                                                                             \
     X(MULTIPAXOS_MAY_NOT_STAND, "multipaxos_may_not_stand", MARK_MULTIPAXOS)                       \
     X(MULTIPAXOS_PREPREPARE_REFUSED, "multipaxos_preprepare_refused", MARK_MULTIPAXOS)             \

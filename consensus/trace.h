@@ -15,6 +15,7 @@
     X(BECAME_FOLLOWER, "became_follower")   /* epoch, to = leader if known */                      \
     X(BECAME_CANDIDATE, "became_candidate") /* epoch */                                            \
     X(VOTE, "vote")                         /* epoch, to = candidate granted */                    \
+    /* The note "reserved" says that the promise needs no write. */                                \
     X(PROMISE, "promise") /* epoch = ballot, index = first slot covered, to = proposer */          \
     X(ACCEPT, "accept")   /* epoch = ballot, index = slot; hash = value crc */                     \
     X(PROPOSE,                                                                                     \

@@ -7,7 +7,8 @@
  * Each promise reports the accepted proposal. So whatever this acceptor will ever accept under a
  * lower ballot, it has accepted before the promise, and the proposer (proposer.c) can rely on the
  * report. That has to hold after a crash too, so both rules write to the disk, and the answers
- * (acceptor_messages.c) wait for that write.
+ * (acceptor_messages.c) wait for that write. An acceptor may always promise more than it was asked
+ * to, so one write can also cover many promises in advance.
  */
 #include "consensus/roles/acceptor.h"
 
@@ -33,6 +34,23 @@ static bool slot_chosen(const struct log *l, uint64_t index)
     return index <= log_commit(l) || (s != NULL && s->state == SLOT_CHOSEN);
 }
 
+/* P14: decides whether a promise has to wait for the disk. A reported value may not be durable yet,
+ * so only the promise of an empty slot can leave at once. */
+static enum acceptor_result grant(struct acceptor *a, const struct log *l,
+                                  struct slot_promise promise)
+{
+    const struct slot *s = log_slot(l, promise.index);
+    if (s != NULL && s->state != SLOT_EMPTY) {
+        return ACCEPTOR_YES;
+    }
+    /* P4: a promise must not overtake a lower one for its slot that still waits. */
+    if (promise.ballot < a->covered && promise.index > a->waited_slot) {
+        return ACCEPTOR_COVERED;
+    }
+    a->waited_slot = u64_max(a->waited_slot, promise.index);
+    return ACCEPTOR_YES;
+}
+
 /* Phase 1b: the acceptor promises a ballot, unless it has promised a higher one. */
 enum acceptor_result acceptor_promise_slot(struct acceptor *a, struct engine *e,
                                            struct slot_promise promise)
@@ -49,17 +67,23 @@ enum acceptor_result acceptor_promise_slot(struct acceptor *a, struct engine *e,
         return ACCEPTOR_HIGHER;
     }
     if (promise.ballot == promised) {
-        return ACCEPTOR_YES;
+        return grant(a, e->log, promise);
     }
     if (!log_has_room(e->log, promise.index) || log_promise(e->log, promise) != OK) {
         return ACCEPTOR_FULL;
     }
-    engine_write_promise(e, promise);
+    const enum acceptor_result result = grant(a, e->log, promise);
+    if (result == ACCEPTOR_COVERED) {
+        engine_mark(e, MARK_PAXOS_PROMISE_RESERVED);
+    } else {
+        engine_write_promise(e, promise);
+    }
     engine_trace(e, (struct trace_event){.kind = TRACE_PROMISE,
                                          .epoch = promise.ballot,
                                          .index = promise.index,
-                                         .to = ballot_node(promise.ballot)});
-    return ACCEPTOR_YES;
+                                         .to = ballot_node(promise.ballot),
+                                         .note = result == ACCEPTOR_COVERED ? "reserved" : NULL});
+    return result;
 }
 
 /* Phase 2b: the acceptor accepts a proposal, unless it has promised a higher ballot. */

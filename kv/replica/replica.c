@@ -32,6 +32,7 @@ void replica_options_init(struct replica_options *o)
         .format_max = FORMAT_NEWEST,
         .format_of = request_format,
         .replace_slow_leader = DEFAULT_REPLACE_SLOW_LEADER,
+        .reserve_promises = DEFAULT_RESERVE_PROMISES,
         .log_memory_max = DEFAULT_LOG_MEMORY_BYTES,
         .log_slots_max = DEFAULT_LOG_SLOTS,
         .batch_bytes_max = DEFAULT_BATCH_BYTES,
@@ -142,7 +143,11 @@ static int engine_start(struct replica *r, const struct logstore_recovery *recov
         .count = recovery->signs_count,
         .forgotten = recovery->forgotten,
     };
-    return consensus_new(ctx->options.engine, &options, &recovery->hard, ctx->log, &ctx->consensus);
+    err = consensus_new(ctx->options.engine, &options, &recovery->hard, ctx->log, &ctx->consensus);
+    if (err == OK) {
+        consensus_reserve_promises(ctx->consensus, ctx->options.reserve_promises);
+    }
+    return err;
 }
 
 /* The modules. */
@@ -722,7 +727,7 @@ static void collect(struct replica *r)
     consensus_take(r->ctx.consensus, &ready);
     if (ready.write != NULL) {
         list_push_back(&r->output.writes, &ready.write->node);
-        write_queue_stage_write(&r->writes, ready.write);
+        write_queue_stage_write(&r->writes, &ready);
         r->space.logged_bytes += ready.write->bytes;
         flow_sent(&r->ctx.unstored, 0,
                   (struct flow_message) {.position = ready.write->id, .bytes = ready.write->bytes});

@@ -159,7 +159,7 @@ bool replica_log_configuration(const struct replica *r, uint32_t number,
         return false;
     }
     (void) consensus_configuration(r->ctx.consensus, number, ret_configuration);
-    if (number == 0) { /* The engine does not know the first format. */
+    if (number == 0) { /* The engine does not always know the first format. */
         ret_configuration->format = r->formation.table.format;
     }
     return true;

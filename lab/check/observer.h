@@ -53,6 +53,9 @@ struct observer_options {
 struct observer *observer_new(const struct observer_options *options);
 void observer_free(struct observer *o);
 
+/* Configuration 0 has this format. Without this call, it has the first one. */
+void observer_founded(struct observer *o, uint16_t format);
+
 /* Every event of every node, in order, with time_us = virtual time. */
 void observer_trace(struct observer *o, const struct trace_event *event);
 
@@ -150,7 +153,7 @@ struct observer_disk {
     uint64_t last;
     uint64_t flushed; /* the index of its durable state */
     uint32_t writes;  /* handed, and not synced yet */
-    const struct obs_image *image;
+    const struct obs_node *node;
 };
 struct observer_disk_slot {
     uint64_t epoch; /* 0: it has no value */

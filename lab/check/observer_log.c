@@ -166,23 +166,25 @@ const struct obs_slot *observer_slot(const struct obs_image *image, uint64_t ind
 
 struct observer_disk observer_disk(const struct observer *o, uint32_t node)
 {
-    static const struct obs_image empty;
+    static const struct obs_node empty;
     const struct obs_node *n = o->nodes[node];
     if (n == NULL || (n->lost && !n->up && n->synced.last == 0)) {
-        return (struct observer_disk){.image = &empty};
+        return (struct observer_disk){.node = &empty};
     }
     return (struct observer_disk){.hard = n->synced.hard,
                                   .trimmed = n->synced.trimmed,
                                   .last = n->synced.last,
                                   .flushed = n->flushed,
                                   .writes = n->pending_count,
-                                  .image = &n->synced};
+                                  .node = n};
 }
 
 struct observer_disk_slot observer_disk_slot(const struct observer_disk *disk, uint64_t index)
 {
-    const struct obs_slot *s = observer_slot(disk->image, index);
-    return (struct observer_disk_slot){s->epoch, s->promise, s->crc};
+    const struct obs_slot *s = observer_slot(&disk->node->synced, index);
+    const uint64_t covered = observer_durable_promise(disk->node, index);
+    const uint64_t promised = covered > s->epoch ? covered : s->promise;
+    return (struct observer_disk_slot){s->epoch, promised, s->crc};
 }
 
 struct obs_slot *observer_slot_at(struct obs_image *image, uint64_t index)

@@ -52,6 +52,7 @@ static const struct cmd_flag flags[] = {
     {"product",
      .help = "enable pre-vote, check-quorum and quorum-connected election, as in production; by "
              "default they are off, so the same budgets search deeper"},
+    {"reserve-promises", .help = "Basic Paxos reserves promises in blocks, as in production"},
     {"fifo", .help = "links deliver in order, but may still lose messages; searches deeper"},
     {"instant-disk", .help = "writes are durable immediately; searches deeper"},
     {"small-messages", .help = "at most one entry in each message"},
@@ -132,6 +133,9 @@ static bool explore_one(struct explore_options o, uint64_t limit_us)
            o.fifo ? ", fifo" : "", o.instant_disk ? ", instant disk" : "",
            o.small_messages ? ", small messages" : "", o.nodes, o.commands, o.reads, o.timeouts,
            o.crashes, o.duplicates);
+    if (o.reserves) {
+        printf("  Basic Paxos reserves promises\n");
+    }
     if (o.next != NULL) {
         printf("  one change to %s, %u callers\n", engine_name(o.next), o.callers);
     }
@@ -222,6 +226,7 @@ static int run_exhaustive(const struct cmd_args *args, struct buf *error)
     }
     o.states_max = cmd_number(args, "states-max", o.states_max);
     o.product = cmd_given(args, "product");
+    o.reserves = cmd_given(args, "reserve-promises");
     o.fifo = cmd_given(args, "fifo");
     o.instant_disk = cmd_given(args, "instant-disk");
     o.small_messages = cmd_given(args, "small-messages");

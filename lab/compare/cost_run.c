@@ -34,6 +34,7 @@ static bool make_scenario(const void *input, const struct outcome *o, struct sce
     memset(s->mix, 0, sizeof s->mix);
     s->mix[c->gets ? SCENARIO_OP_GET : SCENARIO_OP_PUT] = 1;
     s->nodes = c->nodes;
+    s->options[OPTION_RESERVE_PROMISES] = !c->writes_promises;
     if (c->load_clients > 0) {
         s->length_us = LOAD_US;
         s->clients = c->load_clients;

@@ -19,6 +19,7 @@ struct cost {
     uint32_t nodes;
     bool leader; /* counted are the writes for which the leader was asked; else the others */
     bool gets;   /* The client reads instead, and only trips and syncs are meaningful. */
+    bool writes_promises; /* As in the paper, Basic Paxos reserves no promises. */
     /* Processes under load; the values are of so many bytes. 0: the simulator. */
     uint32_t load_clients;
     uint32_t load_bytes;

@@ -91,6 +91,7 @@ struct explore_options {
     /* pre-vote, check-quorum and quorum-connected election as in production; false: off, which
      * leaves the protocols of the papers and lets the budgets reach further */
     bool product;
+    bool reserves; /* the newest format, with consensus_reserve_promises */
     /* Two ways to reach deeper with less: links that keep the order of messages (but still lose
      * any), as connections do; disks on which a write is durable at once. */
     bool fifo;

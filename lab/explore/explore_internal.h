@@ -247,6 +247,7 @@ struct ex_instance {
     struct ex_waiting *waiting;
     uint32_t waiting_count;
     struct ex_disk disk;
+    uint64_t reserved[EX_SLOTS]; /* promises that the block on the disk holds in place of rows */
     bool proposed; /* a stop-sign, in this life and under this configuration */
     uint8_t known[EXPLORE_NODES_MAX + 1];
 };
@@ -333,6 +334,7 @@ void ex_message_words(const struct explorer *x, const struct message *m, struct 
 void ex_rules_write(struct ex_instance *i, const struct log_write *w, uint8_t role);
 void ex_rules_store(struct ex_instance *i, const struct log_write *w); /* before it is applied */
 void ex_rules_held(struct ex_instance *i, const struct log_write *w, const struct ex_disk *before);
+void ex_rules_trace(struct ex_instance *i, const struct trace_event *e);
 void ex_rules_send(struct ex_instance *i, const struct message *m);
 
 __attribute__((format(printf, 3, 4))) void ex_bad(struct explorer *x, const char *property,

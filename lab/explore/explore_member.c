@@ -5,11 +5,13 @@
  * the one that those changes have made.
  */
 #include "base/assert.h"
+#include "base/version.h"
 #include "lab/explore/explore_internal.h"
 
 struct configuration ex_founders(const struct explore_options *o)
 {
     struct configuration c = {.members = {.count = o->nodes}, .begun = true};
+    c.format = o->reserves ? FORMAT_NEWEST : 0;
     for (uint32_t rank = 0; rank < o->nodes; rank++) {
         c.members.ids[rank] = rank + 1;
         c.attributes[rank].suffrage =

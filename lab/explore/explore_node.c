@@ -155,6 +155,7 @@ static void on_trace(void *ctx, const struct trace_event *event)
         observer_trace(i->x->observer, event);
     }
     ex_border_trace(i, event);
+    ex_rules_trace(i, event);
     if (event->kind == TRACE_BEGIN) {
         spy_on(i);
     }
@@ -257,12 +258,14 @@ struct ex_instance *ex_instance_new(struct explorer *x, uint32_t node, uint32_t 
         return NULL;
     }
     struct consensus_options o = options_of(x, i);
-    o.lineage = (struct lineage){.signs = &sign, .count = disk->end == 0 ? 0 : 1};
+    const struct configuration founders = ex_founders(&x->options);
+    o.lineage = (struct lineage){&founders, &sign, .count = disk->end == 0 ? 0 : 1};
     const struct hard_state hard = {.epoch = disk->epoch,
                                     .vote = (uint32_t) disk->vote,
                                     .commit = disk->commit};
     int err = consensus_new(x->options.engine, &o, &hard, i->log, &i->c);
     ASSERT(err == OK);
+    consensus_reserve_promises(i->c, x->options.reserves);
     ex_members_found(i);
     spy_on(i);
     consensus_tick(i->c, i->now_us);

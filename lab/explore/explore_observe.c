@@ -53,6 +53,7 @@ bool ex_observe(struct explorer *x, const uint32_t *path, uint32_t length)
                                        .fail = on_fail,
                                        .ctx = x};
     x->observer = observer_new(&o);
+    observer_founded(x->observer, ex_founders(&x->options).format);
     x->repeating = true;
     for (uint32_t k = 0; k < x->start_count && x->bad.text[0] == '\0'; k++) {
         step(x, nodes, x->start_inputs[k]);

@@ -106,6 +106,32 @@ void ex_rules_write(struct ex_instance *i, const struct log_write *w, uint8_t ro
     }
 }
 
+/* P4, P14 of Basic Paxos with reserved promises. A start promises the whole block. */
+void ex_rules_trace(struct ex_instance *i, const struct trace_event *e)
+{
+    const uint64_t block_end = ballot_round(i->disk.epoch) << BALLOT_NODE_BITS;
+    if (e->kind == TRACE_START && e->engine == ENGINE_PAXOS && i->x->options.reserves) {
+        for (uint32_t slot = 1; slot < EX_SLOTS; slot++) {
+            i->reserved[slot] = block_end;
+        }
+    }
+    if (e->kind != TRACE_PROMISE || e->index >= EX_SLOTS) {
+        return;
+    }
+    if (e->epoch < i->reserved[e->index]) {
+        ex_bad(i->x, "P4", "node %u: promise of slot %llu falls from %llx to %llx", i->node,
+               llu(e->index), llu(i->reserved[e->index]), llu(e->epoch));
+    }
+    if (e->note == NULL) {
+        return;
+    }
+    if (!i->x->options.reserves || e->epoch >= block_end) {
+        ex_bad(i->x, "P14", "node %u promises %llx without a write, and no durable block covers it",
+               i->node, llu(e->epoch));
+    }
+    i->reserved[e->index] = e->epoch;
+}
+
 void ex_rules_store(struct ex_instance *i, const struct log_write *w)
 {
     const struct ex_disk *d = &i->disk;
@@ -156,6 +182,7 @@ void ex_rules_held(struct ex_instance *i, const struct log_write *w, const struc
         if (w->stop_sign != NULL && slot == w->stop_sign->index) {
             continue; /* no vote: the stop-sign once more (C2) */
         }
+        promised = u64_max(promised, i->reserved[slot]);
         if (all_slots) {
             promised = u64_max(promised, before->epoch);
         }
@@ -200,6 +227,7 @@ void ex_rules_send(struct ex_instance *i, const struct message *m)
     case MSG_PAXOS_PROMISE:
         good = engine == ENGINE_PAXOS ? u64_max(d->promises[slot], d->epochs[slot]) >= m->epoch
                                       : d->epoch >= m->epoch;
+        good = good || (m->entries_count == 0 && i->reserved[slot] >= m->epoch);
         good = good || slot <= commit; /* chosen: nothing is promised */
         break;
     case MSG_PAXOS_ACCEPTED:

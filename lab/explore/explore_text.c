@@ -164,11 +164,11 @@ void ex_text_state(const struct explorer *x, const struct ex_state *s, struct bu
 
 void ex_text_code(const struct explore_options *o, struct buf *out)
 {
-    PUT(out, "%s-%s-%s%s%s%s%s-n%uc%ur%ut%ux%ud%u", engine_name(o->engine),
+    PUT(out, "%s-%s-%s%s%s%s%s%s-n%uc%ur%ut%ux%ud%u", engine_name(o->engine),
         explore_start_name(o->start), o->product ? "product" : "bare", o->fifo ? "+fifo" : "",
         o->instant_disk ? "+instant" : "", o->small_messages ? "+small" : "",
-        o->unreduced ? "+unreduced" : "", o->nodes, o->commands, o->reads, o->timeouts, o->crashes,
-        o->duplicates);
+        o->unreduced ? "+unreduced" : "", o->reserves ? "+reserve" : "", o->nodes, o->commands,
+        o->reads, o->timeouts, o->crashes, o->duplicates);
     if (o->proposers != 0) {
         PUT(out, "p%u", o->proposers);
     }
@@ -207,6 +207,7 @@ static bool parse_modes(const char *text, struct explore_options *o)
     o->instant_disk = skip(&text, "+instant");
     o->small_messages = skip(&text, "+small");
     o->unreduced = skip(&text, "+unreduced");
+    o->reserves = skip(&text, "+reserve");
     return *text == '\0';
 }
 

@@ -129,6 +129,8 @@ static const char *sentence(const struct trace_event *e)
         return "asks whether it could win $e";
     } else if (e->kind == TRACE_PROMISE && own_engine_kin(e->engine) == ENGINE_MULTIPAXOS) {
         return "promises $e for all slots from $s on";
+    } else if (e->kind == TRACE_PROMISE && e->note != NULL) {
+        return "promises $e for $s, which its disk has reserved";
     } else if (e->kind == TRACE_WRITE && e->index == 0) {
         return raft ? "starts writing its term and vote to its disk"
                     : "starts writing a ballot to its disk";

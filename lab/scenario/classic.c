@@ -41,7 +41,8 @@ static void turn_extensions_off(struct scenario *s)
 {
     static const enum scenario_option extensions[] = {OPTION_PRE_VOTE, OPTION_CHECK_QUORUM,
                                                       OPTION_QUORUM_CONNECTED,
-                                                      OPTION_REPLACE_SLOW_LEADER};
+                                                      OPTION_REPLACE_SLOW_LEADER,
+                                                      OPTION_RESERVE_PROMISES};
     for (size_t i = 0; i < ARRAY_SIZE(extensions); i++) {
         enum scenario_option option = extensions[i];
         if (s->point.varies[option]) {

@@ -100,6 +100,7 @@ static const char *const KEYS[SCENARIO_OPTIONS] = {
     [OPTION_CANDIDATE_SPREAD] = "candidate_spread_ms",
     [OPTION_CANDIDATE_BACKOFF] = "candidate_backoff",
     [OPTION_REPLACE_SLOW_LEADER] = "replace_slow_leader",
+    [OPTION_RESERVE_PROMISES] = "reserve_promises",
     [OPTION_PRE_VOTE] = "pre_vote",
     [OPTION_CHECK_QUORUM] = "check_quorum",
     [OPTION_QUORUM_CONNECTED] = "quorum_connected",

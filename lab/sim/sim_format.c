@@ -1,19 +1,17 @@
 /*
  * sim_format.c - programs of two formats in one cluster (U1, U2).
  *
- * The object code is the same. In a scenario with upgrades it is told that deletes belong to the
- * format behind FORMAT_NEWEST, and only some nodes are told that they know that format.
+ * The object code is the same. In a scenario with upgrades it is told that deletes belong to
+ * FORMAT_NEWEST, and only some nodes are told that they know that format.
  */
 #include <inttypes.h>
 
 #include "base/version.h"
 #include "lab/sim/sim_internal.h"
 
-enum { FORMAT_NEXT = FORMAT_NEWEST + 1 };
-
 static uint16_t format_of(uint8_t tag)
 {
-    return (tag & ~TAG_DATED) == TAG_DELETE ? FORMAT_NEXT : request_format(tag);
+    return (tag & ~TAG_DATED) == TAG_DELETE ? FORMAT_NEWEST : request_format(tag);
 }
 
 void sim_format_options(const struct sim *sim, const struct node *n, struct replica_options *o)
@@ -24,7 +22,7 @@ void sim_format_options(const struct sim *sim, const struct node *n, struct repl
 
 void sim_format_install(struct sim *sim, struct node *n, bool newer)
 {
-    n->program = newer ? FORMAT_NEXT : FORMAT_NEWEST;
+    n->program = newer ? FORMAT_NEWEST : FORMAT_NEWEST - 1;
     n->upgraded = n->upgraded || newer;
     if (n->replica != NULL) {
         sim_node_stop(sim, n, false);
@@ -34,10 +32,13 @@ void sim_format_install(struct sim *sim, struct node *n, bool newer)
 
 void sim_format_chosen(struct sim *sim, const struct configuration *c, uint64_t index)
 {
-    if (c->format < FORMAT_NEXT || sim->format == FORMAT_NEXT) {
+    if (index == 0) {
+        observer_founded(sim->observer, c->format);
+    }
+    if (!sim->upgrades || c->format < FORMAT_NEWEST || sim->format == FORMAT_NEWEST) {
         return;
     }
-    sim->format = FORMAT_NEXT;
+    sim->format = FORMAT_NEWEST;
     sim->format_index = index;
     for (uint32_t i = 0; i < c->members.count; i++) {
         uint32_t id = c->members.ids[i];
@@ -50,10 +51,11 @@ void sim_format_chosen(struct sim *sim, const struct configuration *c, uint64_t 
 
 void sim_format_handed(struct sim *sim, const struct node *n, const struct log_write *w)
 {
-    for (uint32_t i = 0; sim->upgrades && sim->format < FORMAT_NEXT && i < w->entries_count; i++) {
+    for (uint32_t i = 0; sim->upgrades && sim->format < FORMAT_NEWEST && i < w->entries_count;
+         i++) {
         struct command command;
         for (size_t cursor = 0; value_next(w->entries[i].value, &cursor, &command);) {
-            if (format_of(command.tag) == FORMAT_NEXT) {
+            if (format_of(command.tag) == FORMAT_NEWEST) {
                 run_fail(sim->run, "U1", "node %u writes a command that the cluster's format lacks",
                          n->number);
             }
@@ -74,7 +76,7 @@ void sim_format_turn(struct sim *sim, const struct node *n)
 /* The founders may have written a table that never began. */
 void sim_format_refused(struct sim *sim, struct node *n)
 {
-    if (n->program == FORMAT_NEXT || (sim->format < FORMAT_NEXT && n->table.begun)) {
+    if (n->program == FORMAT_NEWEST || (sim->format < FORMAT_NEWEST && n->table.begun)) {
         run_fail(sim->run, "U2", "node %u is refused, although it supports the cluster's format",
                  n->number);
         return;

@@ -36,6 +36,9 @@ uint64_t sim_limits_draw(const struct scenario *s, struct replica_options *o)
             *limit = u64_min(raised, usual.options[LIMITS[i]]);
         }
     }
+    if (s->options[OPTION_MIXED_LIMITS] != 0 && rng_chance(&rng, 1, 3)) {
+        own.options[OPTION_RESERVE_PROMISES] = 0; /* The setting may change at any restart. */
+    }
     scenario_release(&usual);
     scenario_replica_options(&own, o);
     return own.options[OPTION_PEER_QUEUE];

@@ -2,8 +2,8 @@
  * sim_limits.h - gives each node limits of its own, as a rolling change of the settings does.
  *
  * With `option mixed-limits`, a node draws its limits on messages, batches, queues and the log
- * at each start. Each lies between the scenario's value and the default. Settings that
- * affect applied results stay the same everywhere.
+ * at each start. Each lies between the scenario's value and the default. One start in three
+ * also turns reserve-promises off. Settings that affect applied results stay the same everywhere.
  *
  * With `option memory-pools`, a node has a memory plan whose limit any state exceeds, so it never
  * holds two states. A simulated state is too small to move a real plan. The node therefore draws

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "lab/support/entries.h"
 #include "lab/small_cluster/test_cluster_internal.h"
 
@@ -77,6 +78,8 @@ struct test_cluster *test_cluster_new(const struct test_cluster_options *options
         e->disk_us = options->disk_us;
         e->disk_rate = options->disk_rate;
         e->load_us = options->load_us;
+        e->format = options->reserves ? FORMAT_NEWEST : 0;
+        e->reserves = options->reserves;
         for (uint32_t k = 0; k <= TEST_NODES_MAX; k++) {
             list_init(&t->nodes[i].out[k]);
         }

@@ -57,6 +57,8 @@ struct test_cluster_options {
     /* The last word on a node's options. */
     void (*tune)(void *ctx, uint32_t node, struct consensus_options *o);
     void *ctx; /* of both */
+    /* The cluster runs the newest format, and its nodes reserve promises. */
+    bool reserves;
     /* What a node has sent still arrives after its crash, until it starts again. */
     bool last_words;
     /* A node collects inputs for up to this long, then ticks, and only then gives its output, as a

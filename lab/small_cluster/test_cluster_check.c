@@ -30,6 +30,13 @@ static unsigned long long llu(uint64_t v)
     return v;
 }
 
+/* Whether the reserved block stands for this promise of Basic Paxos, which reports no value. */
+static bool block_covers(const struct test_engine *e, const struct message *m)
+{
+    return e->reserves && m->entries_count == 0 &&
+           ballot_round(m->epoch) < ballot_round(e->hard.epoch);
+}
+
 void test_cluster_check_send(struct test_cluster *t, const struct test_node *n,
                              const struct message *m)
 {
@@ -47,7 +54,8 @@ void test_cluster_check_send(struct test_cluster *t, const struct test_node *n,
     case MSG_PAXOS_PROMISE:
         good = engine_has_leader(engine_by_id(m->engine))
                    ? e->hard.epoch >= m->epoch
-                   : slot.promised >= m->epoch || slot.entry.epoch >= m->epoch;
+                   : slot.promised >= m->epoch || slot.entry.epoch >= m->epoch ||
+                         block_covers(e, m);
         good = good || m->pos.index <= n->applied; /* chosen: nothing is promised */
         break;
     case MSG_PAXOS_ACCEPTED:

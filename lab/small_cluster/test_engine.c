@@ -309,8 +309,14 @@ void test_engine_start(struct test_engine *e)
     free(found.promises);
     e->options.lineage.signs = e->signs;
     e->options.lineage.count = e->signs_count;
-    err = consensus_new(e->ops, &e->options, &e->hard, e->log, &e->consensus);
+    const struct configuration founders = {.format = e->format};
+    struct consensus_options options = e->options;
+    if (options.lineage.founders == NULL) {
+        options.lineage.founders = &founders;
+    }
+    err = consensus_new(e->ops, &options, &e->hard, e->log, &e->consensus);
     ASSERT(err == OK);
+    consensus_reserve_promises(e->consensus, e->reserves);
     consensus_tick(e->consensus, e->now_us);
 }
 

@@ -36,6 +36,8 @@ struct test_engine {
     uint64_t disk_us;   /* how long a write takes */
     uint64_t disk_rate; /* and its bytes a second; then the disk does one write at a time, and all
                            that it got meanwhile as the next one (group commit). 0: any */
+    uint16_t format;    /* of configuration 0, unless the options have founders; 0: the first */
+    bool reserves;      /* see consensus_reserve_promises */
     uint64_t load_us;   /* how long reading entries back takes */
 
     struct consensus *consensus; /* NULL: it does not run */

@@ -12,12 +12,17 @@ static const struct engine_ops *new;
 static const char *choose_pair(uint32_t i)
 {
     static char name[32];
-    if (engine_at(i / 3) == NULL) {
+    static const uint8_t reserving[][2] = {{ENGINE_PAXOS, ENGINE_PAXOS},
+                                           {ENGINE_PAXOS, ENGINE_MULTIPAXOS},
+                                           {ENGINE_RAFT, ENGINE_PAXOS}};
+    if (i >= 9 + ARRAY_SIZE(reserving)) {
         return NULL;
     }
-    old = engine_name(engine_at(i / 3));
-    new = engine_at(i % 3);
-    (void) snprintf(name, sizeof name, "%s-%s", old, engine_name(new));
+    reserves = i >= 9;
+    old = engine_name(reserves ? engine_by_id(reserving[i - 9][0]) : engine_at(i / 3));
+    new = reserves ? engine_by_id(reserving[i - 9][1]) : engine_at(i % 3);
+    (void) snprintf(name, sizeof name, "%s-%s%s", old, engine_name(new),
+                    reserves ? "+reserve" : "");
     return name;
 }
 TEST_VARIANTS(choose_pair)

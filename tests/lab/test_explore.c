@@ -240,9 +240,27 @@ TEST(test_explore_drawn_budgets_break_nothing)
         o.removed = 0;
         o.standbys = 0;
     }
+    o.reserves = rng_chance(&rng, 1, 2);
     o.states_max = STATES_SOAK;
     struct explore_result r = explored(&o);
     explore_result_release(&r);
+}
+
+/* Two proposers, with a crash after a promise that needed no write. */
+TEST(test_explore_reserved_promises_break_nothing)
+{
+    static const char *const cases[] = {"led-bare+reserve-n3c2r0t2x1d0",
+                                        "split-bare+reserve-n3c2r0t1x2d0",
+                                        "led-bare+fifo+instant+reserve-n3c2r0t1x2d0",
+                                        "led-bare+fifo+reserve-n2c1r0t0x1d0p1-paxos1"};
+    for (uint32_t k = 0; k < ARRAY_SIZE(cases) && engine->id == ENGINE_PAXOS; k++) {
+        struct explore_options o = options_of(cases[k]);
+        o.states_max = STATES / 4;
+        struct explore_result r = explored(&o);
+        assert_true(r.marks[MARK_PAXOS_PROMISE_RESERVED] > 0);
+        assert_true(r.crashed > 0);
+        explore_result_release(&r);
+    }
 }
 
 /* ---- The explorer ---- */
@@ -251,12 +269,13 @@ TEST(test_explore_drawn_budgets_break_nothing)
  * apart by all that was given to the node needs no such knowledge, and must come to the same. */
 TEST(test_explore_merged_states_are_the_same)
 {
-    for (uint32_t variant = 0; variant < 4; variant++) {
+    for (uint32_t variant = 0; variant < 5; variant++) {
         struct explore_options o;
         explore_options_init(&o, engine);
         o.product = variant == 1;
         o.start = variant == 2 ? EXPLORE_SPLIT : EXPLORE_LED;
         o.instant_disk = variant == 3;
+        o.reserves = variant == 4;
         o.reads = variant == 1 ? 1 : 0;
         o.depth = 5;
         o.count_views = true;

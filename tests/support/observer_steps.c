@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/version.h"
 #include "lab/check/observer.h"
 #include "lab/support/entries.h"
 
@@ -566,6 +567,7 @@ void observer_case_says(const struct observer_case *c, const char *words)
                                              .fail = on_fail,
                                              .ctx = &r};
     r.o = observer_new(&options);
+    observer_founded(r.o, FORMAT_NEWEST);
     for (uint32_t node = 1; node <= c->nodes; node++) {
         restart(&r, &(struct step){.node = node});
     }

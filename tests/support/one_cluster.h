@@ -24,6 +24,7 @@ enum { ELECTION_US = 100000 }; /* the election time-out */
 
 static struct test_cluster *t;
 static struct test_cluster_options o; /* of the next cluster */
+static bool reserves;                 /* the default of o.reserves, for variants to set */
 
 /* Ends the cluster, if there is one. Returns 1 when it broke a rule. */
 static inline int end(void)
@@ -84,6 +85,7 @@ static inline void make(void)
 static inline void choose(const char *engine, uint32_t nodes, uint64_t seed)
 {
     test_cluster_options_init(&o, engine_by_name(engine), nodes, seed);
+    o.reserves = reserves;
 }
 
 static inline void start(const char *engine, uint32_t nodes, uint64_t seed)

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "base/version.h"
 #include "kv/datadir/state_folder.h"
 #include "kv/disk/remedy.h"
 #include "kv/disk/store_kind.h"
@@ -116,8 +117,10 @@ static void say_members(const struct datadir *dir, const struct configuration *c
     }
 }
 
-static void say_slot_promises(const struct node_data *d, uint64_t chosen, struct buf *report)
+static void say_slot_promises(const struct node_data *d, uint16_t format, uint64_t chosen,
+                              struct buf *report)
 {
+    const uint64_t block_end = ballot_round(epoch_local(d->recovery.hard.epoch));
     uint32_t open = 0;
     SAY("Basic Paxos has no leader: the node promises slot by slot to accept no lower ballot.\n");
     for (uint32_t i = 0; i < d->recovery.promises_count; i++) {
@@ -128,13 +131,17 @@ static void say_slot_promises(const struct node_data *d, uint64_t chosen, struct
             SAY(".\n");
         }
     }
-    if (open == 0) {
-        SAY("It holds no promise for a slot that is still open.\n");
-    } else if (open > PROMISES_SHOWN) {
+    if (open > PROMISES_SHOWN) {
         SAY("It holds promises for %" PRIu64 " more slot%s.\n", PLURAL(open - PROMISES_SHOWN));
     }
+    if (format >= FORMAT_RESERVED_PROMISES && block_end > 0) {
+        SAY("It has reserved the rounds below %" PRIu64 ", and will refuse them for every slot.\n",
+            block_end);
+    } else if (open == 0) {
+        SAY("It holds no promise for a slot that is still open.\n");
+    }
     SAY("Its own next ballot will be above round %" PRIu64 ", so it never reuses one.\n",
-        ballot_round(epoch_local(d->recovery.hard.epoch)));
+        block_end);
 }
 
 static void say_word(const struct node_data *d, const struct configuration *now, uint64_t chosen,
@@ -152,7 +159,7 @@ static void say_word(const struct node_data *d, const struct configuration *now,
                 hard->vote);
         }
     } else if (now->engine == ENGINE_PAXOS) {
-        say_slot_promises(d, chosen, report);
+        say_slot_promises(d, configuration_format(now), chosen, report);
     } else if (epoch_local(hard->epoch) == 0) {
         SAY("It has promised nothing yet.\n");
     } else {

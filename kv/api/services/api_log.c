@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/text/text.h"
+#include "consensus/engine.h"
 #include "kv/api/api_call.h"
 #include "kv/replica/replica_log.h"
 #include "kv/state/words.h"
@@ -91,8 +92,10 @@ static Api__LogSlot *describe(struct api *a, uint64_t index, const struct slot *
         to->value = value_text(a, s->value, decoded);
         to->commands = s->value->kind == VALUE_COMMANDS ? s->value->count : 0;
     }
-    if (!to->committed && s->promised > s->epoch) {
-        to->promised = epoch_text(a, s->promised);
+    const uint64_t promised =
+        u64_max(s->promised, consensus_start_promise(replica_consensus(api_replica(a))));
+    if (!to->committed && promised > s->epoch) {
+        to->promised = epoch_text(a, promised);
     }
     return to;
 }

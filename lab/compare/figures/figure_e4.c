@@ -32,7 +32,7 @@ static void add_engine(struct experiment *e, const struct engine_ops *engine)
 {
     bool leads = engine_has_leader(engine);
     for (uint32_t nodes = 3; nodes <= 5; nodes += 2) {
-        struct cost c = {.engine = engine, .nodes = nodes};
+        struct cost c = {.engine = engine, .nodes = nodes, .writes_promises = true};
         experiment_add(e, &c, 1, engine_name(engine), "%u nodes, asked %s", nodes,
                        leads ? "another node" : "any node");
         c.leader = true;
@@ -43,6 +43,7 @@ static void add_engine(struct experiment *e, const struct engine_ops *engine)
     for (uint32_t i = 0; i < ARRAY_SIZE(LOADS) && e->options->real; i++) {
         const struct cost c = {.engine = engine,
                                .nodes = 5,
+                               .writes_promises = true,
                                .load_clients = LOADS[i].clients,
                                .load_bytes = LOADS[i].bytes,
                                .evidence = e->options->evidence};
@@ -110,7 +111,8 @@ static void show(struct figure *f)
                       "client calls the leader, and both send the same number of messages. The "
                       "paper counts five durable writes for Basic Paxos, and we do not reproduce "
                       "that: here the proposer writes at the same time as the acceptors, and the "
-                      "choice is not written before the answer.");
+                      "choice is not written before the answer. Here each promise is written, as "
+                      "in the paper. By default, Synod reserves promises, which saves one write.");
 }
 
 const struct figure_ops figure_e4 = {

@@ -212,7 +212,7 @@ static struct change change_of(const struct run_operator *o, const struct run_co
                         : what == SCENARIO_ENGINE_NEXT ? next
                                                        : what;
     } else if (change.kind == CHANGE_FORMAT) {
-        change.format = FORMAT_NEWEST + 1;
+        change.format = FORMAT_NEWEST;
     } else if (change.kind == CHANGE_ADD) {
         change.attributes.suffrage = what;
     } else {

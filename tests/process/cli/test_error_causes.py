@@ -264,5 +264,5 @@ def test_status_explains_a_ballot_that_has_jumped():
         assert "ballot" not in status(200)
         c.restart()
         c.put("k", "v")
-        assert re.search(r"TERM 1\d{3}\.1 is a ballot .* restart", status(200))
+        assert re.search(r"TERM 1\d{2}\.1 is a ballot .* restart", status(200))
         assert "TERM" not in status(70) and b"ballot" not in c.cli("status").stdout

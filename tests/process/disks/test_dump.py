@@ -315,7 +315,7 @@ def test_inspect_tells_the_word_and_the_open_slots_of_each_engine():
     for engine, word, last in (
             ("raft", r"Its term is (\d+)\. In that term it has voted for node {id},", r'accepted term \1 put b=2'),
             ("multipaxos", r"promised ballot (\d+\.{id}) ", r'accepted ballot \1 put b=2'),
-            ("paxos", r"For slot \d it has promised ballot \d+\.{id}\.", r'applied ballot \S+ put a=1')):
+            ("paxos", r"reserved the rounds below \d+, and will refuse them", r'applied ballot \S+ put a=1')):
         with Cluster(nodes=3, engine=engine, sections=patient) as c:
             c.start()
             for words in (["user", "add", "root:secret"], ["put", "a", "1"]):

@@ -9,11 +9,11 @@ pytestmark = pytest.mark.needs("etcdctl")
 
 LIFE = """\
 db1$ synod version
-synod ... (etcd API 3.7.0, formats up to 6)
+synod ... (etcd API 3.7.0, formats up to 7)
 you$ until synod cluster format | grep -v '?'; do sleep 1; done
-the cluster runs format 6; its members know up to: n1 6, n2 6, n3 6
-you$ synod cluster format 6
-the cluster runs format 6; its members know up to: n1 ... n2 ... n3 ...
+the cluster runs format 7; its members know up to: n1 7, n2 7, n3 7
+you$ synod cluster format 7
+the cluster runs format 7; its members know up to: n1 ... n2 ... n3 ...
 you$ synod cluster engine multipaxos
 configuration 1 runs multipaxos, starting at log entry ...
 you$ synod member lead n2

@@ -119,8 +119,7 @@ def test_a_real_put_has_the_messages_of_a_simulated_one(nodes, tmp_path):
             count, rounds = messages(real).total(), 2 if engine == "paxos" else 1
             assert count == (nodes - 1) * (2 * rounds + 1) + forwarded, text
             assert text.endswith(f"\n{count} messages and {len(syncs)} syncs\n"), text
-            # An acceptor that is late may need one sync for both rounds.
-            assert nodes <= len(syncs) <= nodes * rounds and max(syncs) > 0, text
+            assert len(syncs) == nodes and max(syncs) > 0, text
             assert max(map(len, text.splitlines())) <= 80, text
             assert ("#" in text.partition("seconds")[2]) == (engine != "paxos"), text
             said = {wording(line.text) for line in real}

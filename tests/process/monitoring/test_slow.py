@@ -38,15 +38,16 @@ def blames_the_quorum(c, node, method, command, *value):
     return stages and stages["last"] == "quorum" and stages["quorum"] > 0
 
 
-def check(engine):
-    with Cluster(nodes=3, engine=engine, sections={"timing": {**STEADY["timing"], "slow_request_ms": 200}}) as c:
+def check(engine, syncs=1):
+    sections = {"timing": {**STEADY["timing"], "slow_request_ms": 200},
+                "consensus": {"reserve_promises": "true" if syncs == 1 else "false"}}
+    with Cluster(nodes=3, engine=engine, sections=sections) as c:
         shims = start_with_shims(c)
         leader = 1 if engine == "paxos" else c.wait_leader()
         follower, other = [i for i in c.ids if i != leader]
         c.put("quick", "v", node=leader)
         for shim in shims.values():
             shim.delay_syncs(SYNC_MS)
-        syncs = 2 if engine == "paxos" else 1  # it has a phase 1 for each slot
         for i in (leader, follower):  # a node that gets the CPU late may find the others done
             wait_for(lambda: disk_ms(c, i) > (syncs - 0.5) * SYNC_MS, "a line that blames the disk")
         for shim in shims.values():
@@ -71,3 +72,7 @@ def test_multipaxos():
 
 def test_paxos():
     check("paxos")
+
+
+def test_paxos_that_writes_each_promise():
+    check("paxos", syncs=2)

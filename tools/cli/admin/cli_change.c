@@ -223,7 +223,7 @@ const struct cli_command cli_cluster_format = {
         "new format. Every member must be reachable and support it. Without a number, the command\n"
         "shows the current format and the newest that each member supports.\n",
     .examples = "  synod cluster format\n"
-                "  synod cluster format 6\n",
+                "  synod cluster format 7\n",
     .client = true,
     .run = run_format,
 };

@@ -288,14 +288,14 @@ static void add_row(struct cli *cli, struct cli_table *t, const char *name,
 /* A ballot in the thousands after a few writes looks like a fault, so people get the reason. */
 static void explain_ballots(struct cli *cli, const struct cli_node_status *rows)
 {
-    enum { SURPRISING_ROUND = 1000 };
+    enum { SURPRISING_ROUND = 100 };
     for (uint32_t i = 0; i < cli->endpoints_count; i++) {
         const Api__StatusResponse *s = rows[i].status;
         if (s != NULL && strcmp(s->synod_engine, "paxos") == 0 &&
             ballot_round(epoch_local(s->raftterm)) >= SURPRISING_ROUND) {
             cli_advise(cli, cli_format(cli,
-                                       "TERM %s is a ballot (round.node). A restart skips about "
-                                       "1,000 rounds, so that no ballot is used twice.",
+                                       "TERM %s is a ballot (round.node). A restart skips many "
+                                       "rounds, so that no ballot is used twice.",
                                        why_epoch(s, &cli->arena)));
             return;
         }
@@ -483,7 +483,7 @@ const struct cli_command cli_status = {
         "only root sees it. SCRUB shows how far the node has reread its files. FORMAT shows the\n"
         "cluster's format and the newest that the node supports. A '!' introduces alarms, damage,\n"
         "a hung disk, and a quota or disk that is 80% full. Under Basic Paxos, a restart skips\n"
-        "about 1,000 rounds, so that no ballot is used twice.\n\n"
+        "many rounds, so that no ballot is used twice.\n\n"
         "On a terminal, the round-trip times from each node to its peers follow the table. 'synod\n"
         "why' explains what is wrong. A narrow terminal gets fewer columns; -w table shows all.\n",
     .examples = "  synod status\n"

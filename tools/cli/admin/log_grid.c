@@ -204,6 +204,7 @@ static void print_legend(struct cli *cli, const struct log_grid *grid)
 {
     const char *term = NULL;
     const char *ballot = NULL;
+    const char *block_end = NULL;
     bool open = false;
     bool batch = false;
     bool placeholder = false;
@@ -213,17 +214,25 @@ static void print_legend(struct cli *cli, const struct log_grid *grid)
             if (s != NULL) {
                 const char *epoch = s->promised[0] != '\0' ? s->promised : s->epoch;
                 term = epoch[0] == 't' ? epoch : term;
-                ballot = epoch[0] == 'b' && strchr(epoch, '.') != NULL ? epoch : ballot;
+                const char *node = epoch[0] == 'b' ? strchr(epoch, '.') : NULL;
+                if (node != NULL && strcmp(node, ".0") == 0) {
+                    block_end = epoch;
+                } else if (node != NULL) {
+                    ballot = epoch;
+                }
                 open |= s->value[0] != '\0' && !s->committed;
                 batch |= s->commands > 1;
                 placeholder |= strcmp(s->value, "placeholder") == 0;
             }
         }
     }
-    const char *notes[5];
+    const char *notes[6];
     size_t count = 0;
     if (term != NULL) {
         notes[count++] = cli_format(cli, "%.30s: term %.30s", term, term + 1);
+    }
+    if (block_end != NULL) {
+        notes[count++] = cli_format(cli, "%.30s: promised for all slots at a restart", block_end);
     }
     if (ballot != NULL) {
         const char *dot = strchr(ballot, '.');

@@ -116,6 +116,9 @@ void diagram_words(const struct diagram_event *e, char text[DIAGRAM_TEXT_MAX])
     case TRACE_PROMISE:
         say(&w, "promises %s", epoch);
         say_slots(&w, e->index, e->engine == ENGINE_MULTIPAXOS ? 0 : e->index);
+        if (e->note != NULL) {
+            say(&w, " (reserved)");
+        }
         break;
     case TRACE_ACCEPT:
         say(&w, "accepts %s slot %" PRIu64, epoch, e->index);

@@ -120,7 +120,7 @@ function ballotNote({epoch, known: {engine}}) {
     const [round, node] = epoch.split('.');
     if (!num(node)) return '';
     const text = `Ballot ${epoch} is round ${round} of node ${node}.`;
-    return engine !== 'paxos' ? text : `${text} Basic Paxos reserves 1,024 rounds at a time on ` +
+    return engine !== 'paxos' ? text : `${text} Basic Paxos reserves a block of rounds on ` +
         'disk. A node that restarts skips the rest of them, so that it never reuses a ballot.';
 }
 
