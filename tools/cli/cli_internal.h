@@ -402,6 +402,7 @@ struct cli_table {
     uint32_t columns;
     uint32_t cells_count;
     const char **cells;
+    const char **remarks;        /* by row; NULL: none */
     const char *const *optional; /* headings to omit, in order, until the table fits a terminal */
     uint32_t optional_count;
 };
@@ -411,6 +412,10 @@ struct cli_table cli_table_make(struct cli *cli, const char *const *heads, uint3
 /* The next cell; rows fill from the left. */
 void cli_table_add(struct cli_table *t, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Adds a warning after the last cell of the row that is just complete. */
+void cli_table_remark(struct cli_table *t, const char *text);
+/* Whether the column with this heading fits the terminal. It cannot be the last one. */
+bool cli_table_shows(const struct cli_table *t, const char *heading);
 void cli_table_print(const struct cli_table *t);
 
 #endif

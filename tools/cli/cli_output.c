@@ -52,7 +52,9 @@ struct cli_table cli_table_make(struct cli *cli, const char *const *heads, uint3
 {
     const char **cells = arena_alloc(&cli->arena, (rows + 1) * columns * sizeof *cells);
     memcpy(cells, heads, columns * sizeof *cells);
-    return (struct cli_table){cli, columns, .cells_count = columns, .cells = cells};
+    const char **remarks = arena_alloc(&cli->arena, (rows + 1) * sizeof *remarks);
+    memset(remarks, 0, (rows + 1) * sizeof *remarks);
+    return (struct cli_table){cli, columns, .cells_count = columns, cells, remarks};
 }
 
 void cli_table_add(struct cli_table *t, const char *format, ...)
@@ -64,6 +66,13 @@ void cli_table_add(struct cli_table *t, const char *format, ...)
     (void) vsnprintf(text, sizeof text, format, args); /* a longer cell is cut */
     va_end(args);
     t->cells[t->cells_count++] = cli_aimed(t->cli, text);
+}
+
+void cli_table_remark(struct cli_table *t, const char *text)
+{
+    ASSERT(t->cells_count % t->columns == 0);
+    t->remarks[t->cells_count / t->columns - 1] =
+        cli_aimed(t->cli, cli_format(t->cli, "! %.500s", text));
 }
 
 /* Gives each column but the last its width and gap, or 0 to omit it, and returns their sum. */
@@ -89,6 +98,18 @@ static size_t lay_out(const struct cli_table *t, size_t *widths)
     return sum;
 }
 
+bool cli_table_shows(const struct cli_table *t, const char *heading)
+{
+    size_t *widths = arena_alloc(&t->cli->arena, t->columns * sizeof *widths);
+    (void) lay_out(t, widths);
+    for (uint32_t column = 0; column < t->columns - 1; column++) {
+        if (strcmp(t->cells[column], heading) == 0) {
+            return widths[column] > 0;
+        }
+    }
+    return false;
+}
+
 void cli_table_print(const struct cli_table *t)
 {
     ASSERT(t->cells_count % t->columns == 0);
@@ -97,10 +118,14 @@ void cli_table_print(const struct cli_table *t)
     for (uint32_t i = 0; i < t->cells_count; i++) {
         uint32_t column = i % t->columns;
         if (column == t->columns - 1) { /* A remark that does not fit gets a line of its own. */
-            bool below = used < t->cli->columns && used + strlen(t->cells[i]) > t->cli->columns;
-            const char *remark = below ? strstr(t->cells[i], "  ! ") : NULL;
-            cli_print(t->cli, "%.*s%s%.4000s\n", remark != NULL ? (int) (remark - t->cells[i]) : 0,
-                      t->cells[i], below ? "\n  " : "", remark != NULL ? remark + 2 : t->cells[i]);
+            const char *remark = t->remarks[i / t->columns];
+            const size_t size = strlen(t->cells[i]) + (remark != NULL ? 2 + strlen(remark) : 0);
+            const bool below = used < t->cli->columns && used + size > t->cli->columns;
+            if (remark != NULL) {
+                cli_print(t->cli, "%s%s  %.4000s\n", t->cells[i], below ? "\n" : "", remark);
+            } else {
+                cli_print(t->cli, "%s%.4000s\n", below ? "\n  " : "", t->cells[i]);
+            }
         } else if (widths[column] > 0) {
             cli_print(t->cli, "%-*s", (int) widths[column], t->cells[i]);
         }

@@ -136,6 +136,19 @@ def test_a_fault_covers_the_members_that_join_later(three_nodes, words, links):
     assert set(re.findall(r"\d>0|0>\d", written)) == set(links.split())
 
 
+def test_a_timed_partition_leaves_a_lasting_one_in_force(three_nodes):
+    three_nodes.command("partition", "n1")
+    three_nodes.command("partition", "n2", "--for", "50ms")
+    wait_for(lambda: faults(three_nodes[1]) == ["partition n1 n2,n3"], "only the timed partition to end")
+    three_nodes.command("heal")
+
+
+def test_the_log_counts_only_links_that_work_both_ways(three_nodes):
+    three_nodes.command("cut", "n1,n2", "all")
+    wait_for(lambda: three_nodes.cli("log").stdout.count(b"(no quorum)") == 3, "every member to lack a quorum")
+    three_nodes.command("heal")
+
+
 @pytest.fixture(scope="module")
 def three_nodes():
     with LocalCluster() as c:

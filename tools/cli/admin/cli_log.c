@@ -53,10 +53,12 @@ static void give_up(struct query *q, uint32_t column, const char *remark, const 
 /* ---- The members ---- */
 
 /* Says what is special about a member that answers, by its own view of the cluster. */
-static const char *remark_of(const struct cli_node_status *row, const struct why_quorum *cluster)
+static const char *remark_of(const struct why_views *views, const struct cli_node_status *row,
+                             const struct why_quorum *cluster)
 {
-    const struct why_views own = {.at = {{row->status, row->known}}, .count = 1};
-    const struct why_quorum q = why_quorum(&own);
+    const struct why_view own = {row->status, row->known};
+    const struct why_quorum q =
+        row->known != NULL ? why_quorum_at(views, &own) : (struct why_quorum) {0};
     if (q.witness != NULL && q.heard <= q.voters / 2) {
         return cluster->heard > cluster->voters / 2 ? "cut off" : "no quorum";
     }
@@ -95,7 +97,8 @@ static void add_member(struct query *q, const struct cli_node_status *rows,
     } else if (lacks_state(found.is.status)) {
         give_up(q, i, "no state", "it shows no log before it has a state, which holds the users");
     } else {
-        q->grid.columns[i].remark = remark_of(&found.is, cluster);
+        const struct why_views views = cli_views(q->cli, rows);
+        q->grid.columns[i].remark = remark_of(&views, &found.is, cluster);
     }
 }
 

@@ -282,7 +282,10 @@ static void add_row(struct cli *cli, struct cli_table *t, const char *name,
     }
     cli_table_add(t, "%.20s", s->synod_format != 0 ? s->synod_version : "-");
     cli_table_add(t, s->synod_format != 0 ? "%u/%u" : "-", s->synod_format, s->synod_format_max);
-    cli_table_add(t, "%s%s%s", cli_size(cli, s->dbsize), errors[0] == '\0' ? "" : "  ! ", errors);
+    cli_table_add(t, "%s", cli_size(cli, s->dbsize));
+    if (errors[0] != '\0') {
+        cli_table_remark(t, errors);
+    }
 }
 
 /* A ballot in the thousands after a few writes looks like a fault, so people get the reason. */
@@ -324,7 +327,7 @@ void cli_print_status(struct cli *cli, const struct cli_node_status *rows)
     }
     cli_table_print(&t);
     /* Scripts would take the line for a row, and a narrow terminal has no such column. */
-    if (cli->columns > 0 && memmem(cli->out.data, cli->out.size, " TERM ", 6) != NULL) {
+    if (cli->columns > 0 && cli_table_shows(&t, "TERM")) {
         explain_ballots(cli, rows);
     }
 }
