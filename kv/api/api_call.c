@@ -14,6 +14,7 @@
 #include "base/version.h"
 #include "kv/api/api_error.h"
 #include "kv/api/api_internal.h"
+#include "kv/replica/replica_backlog.h"
 #include "kv/watch/watch.h"
 #include "proto/refusal.h"
 #include "proto/rpc.pb-c.h"
@@ -156,6 +157,7 @@ void api_finish(struct api_call *call, int status, const char *text)
         (void) snprintf(advice, sizeof advice,
                         REFUSAL_OWN "this node cannot stream now; retry with %s: %s", ops->fallback,
                         text); /* a longer text is cut */
+        replica_mark(call->api->replica, MARK_STREAM_FALLS_BACK);
         status = GRPC_UNIMPLEMENTED;
         text = advice;
     }
