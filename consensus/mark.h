@@ -174,6 +174,10 @@
     /* The connections to a peer are open, but have carried nothing for too long. */               \
     X(MEMBER_PROBE, "member_probe", MARK_ANY)                                                      \
     X(MEMBER_REDIAL, "member_redial", MARK_ANY)                                                    \
+    /* A gap is left alone, because its chosen value is arriving. */                               \
+    X(PAXOS_AWAITS_VALUE, "paxos_awaits_value", MARK_PAXOS)                                        \
+    /* A leader that has just been preferred for its links does not give way again yet. */         \
+    X(LEADER_PATIENT, "leader_patient", MARK_LEADERS)                                              \
     /* The replica: writes and calls. */                                                           \
     /* of a client's own session: the table knows it */                                            \
     X(REPLICA_RETRY_ANSWERED, "replica_retry_answered", MARK_ANY)                                  \

@@ -309,14 +309,6 @@ void replica_peer_down(struct replica *r, uint32_t peer)
     }
 }
 
-void replica_probe_answered(struct replica *r, uint32_t peer)
-{
-    const struct peer *from = members_peer(&r->members, peer);
-    if (from != NULL) {
-        link_monitor_probe_answered(&r->links, from);
-    }
-}
-
 void replica_fragment_arrived(struct replica *r, uint32_t peer)
 {
     const struct peer *from = members_peer(&r->members, peer);
@@ -335,10 +327,15 @@ int replica_greet(struct replica *r, const struct node_key *key, const struct pe
 {
     const int err = handshake_receive(&r->handshake, key, hello, dialled, reached, why);
     const struct peer *peer = members_peer(&r->members, dialled);
-    if (err == OK && peer != NULL && !reached) {
+    if (err != OK || peer == NULL) {
+        return err;
+    }
+    if (reached) { /* Only a probe is dialled beside a connection that stands. */
+        link_monitor_probe_answered(&r->links, peer);
+    } else {
         link_monitor_connected(&r->links, peer);
     }
-    return err;
+    return OK;
 }
 
 /* Orders of the operator, and news about the disk. */

@@ -15,9 +15,6 @@ void replica_link_lost(struct replica *r, uint32_t peer);
 /* The peer's process has ended: see consensus_peer_down. */
 void replica_peer_down(struct replica *r, uint32_t peer);
 
-/* The peer has answered the hello of replica_output.probe, and this node accepts the answer. */
-void replica_probe_answered(struct replica *r, uint32_t peer);
-
 /* A part of a message has arrived in this peer's bulk lane, so that link is not blocked. */
 void replica_fragment_arrived(struct replica *r, uint32_t peer);
 

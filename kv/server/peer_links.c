@@ -310,9 +310,6 @@ static int on_hello(void *ctx, const struct transport_greeting *g, uint32_t *ret
     memcpy(key.bytes, g->key, NODE_KEY_SIZE);
     const bool reached = transport_connected(l->transport, hello.from);
     err = replica_greet(l->context->replica, &key, &hello, g->dialled, reached, why);
-    if (err == OK && dialled != NULL && reached) {
-        replica_probe_answered(l->context->replica, hello.from);
-    }
     if (err_is_fatal(err)) {
         struct error *error =
             server_fail(l->context, err, "data directory %s: %.*s", l->context->dir->path,

@@ -10,7 +10,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "kv/replica/replica_link.h"
 #include "lab/sim/sim_internal.h"
 
 enum { REDIAL_US = 50000, WHY_MAX = 4096, TOTAL_LOSS = 10000 };
@@ -138,15 +137,20 @@ static bool passes_probe(const struct sim *sim, uint32_t from, uint32_t to)
            sim->nodes[to].paused_until_us <= sim->now_us;
 }
 
-/* The probe takes no time. */
+/* Only the answer to a probe travels, under the number of the connection that stands. */
 void sim_greet_probe(struct sim *sim, struct node *n, uint32_t id)
 {
     const struct sim_peer *peer = sim_greet_peer(n, id);
-    if (peer == NULL || peer->dialled != CONNECTION_UP) {
+    if (peer == NULL || peer->dialled != CONNECTION_UP || !sim_greet_reaches(sim, n, peer->node)) {
         return;
     }
     if (passes_probe(sim, n->number, peer->node) && passes_probe(sim, peer->node, n->number)) {
-        replica_probe_answered(n->replica, id);
+        const struct node *other = &sim->nodes[peer->node];
+        struct greeting answer = {.key = other->key,
+                                  .connection = peer->connection,
+                                  .answer = true};
+        replica_hello(other->replica, 0, &answer.hello);
+        (void) sim_greet_say(sim, other, n->number, &answer); /* It may be lost. */
     }
 }
 
@@ -183,7 +187,7 @@ void sim_greet_gone(struct sim *sim, struct node *n)
 static struct sim_peer *awaited(struct node *n, uint64_t connection)
 {
     for (uint32_t i = 0; i < n->peers_count; i++) {
-        if (n->peers[i].connection == connection && n->peers[i].dialled == CONNECTION_DIALLED) {
+        if (n->peers[i].connection == connection && n->peers[i].dialled != CONNECTION_DOWN) {
             return &n->peers[i];
         }
     }

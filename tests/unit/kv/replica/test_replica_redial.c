@@ -3,7 +3,6 @@
  */
 #include "kv/replica/core/link_meter.h"
 #include "kv/replica/core/replica_messages.h"
-#include "kv/replica/replica_link.h"
 #include "tests/support/test.h"
 #include "tests/support/test_replica.h"
 
@@ -41,6 +40,14 @@ static uint32_t probes_in(uint32_t seconds, enum says says)
     return node.probes[2];
 }
 
+static void answer_probe(void)
+{
+    const struct peer_hello hello = node_hello(2);
+    node.reached = true;
+    assert_ok(node_greet(&hello, 2));
+    node.reached = false;
+}
+
 static void start(void)
 {
     node.options.gossip_us = ROUND_US;
@@ -70,10 +77,10 @@ TEST(test_redial_spares_a_slow_link_and_a_peer_that_resumes)
     start();
     assert_int_equal(probes_in(60, SLOW), 0);
     assert_int_equal(probes_in(11, NOTHING), 1);
-    replica_probe_answered(node.replica, 2);
+    answer_probe();
     assert_int_equal(probes_in(1, DEAF) + probes_in(1, SLOW), 0);
     assert_int_equal(probes_in(2, NOTHING), 0);
-    replica_probe_answered(node.replica, 2); /* This answer belongs to the earlier stall. */
+    answer_probe(); /* This answer belongs to the earlier stall. */
     assert_int_equal(probes_in(3, NOTHING), 0);
     assert_int_equal(node.redials[2], 0);
 }
@@ -85,7 +92,7 @@ TEST(test_redial_that_does_not_help_doubles_the_wait_up_to_a_limit)
     const struct peer_hello hello = node_hello(2);
     assert_int_equal(probes_in(8, NOTHING), 1);
     for (size_t i = 0; i < ARRAY_SIZE(waits); i++) {
-        replica_probe_answered(node.replica, 2);
+        answer_probe();
         assert_int_equal(probes_in(3, NOTHING), 0);
         assert_int_equal(node.redials[2], i + 1);
         assert_ok(node_greet(&hello, 2));
@@ -100,7 +107,7 @@ TEST(test_redial_keeps_its_longer_wait_while_a_large_message_arrives)
 {
     start();
     assert_int_equal(probes_in(8, NOTHING), 1);
-    replica_probe_answered(node.replica, 2);
+    answer_probe();
     assert_int_equal(probes_in(3, NOTHING), 0);
     assert_int_equal(node.redials[2], 1);
     assert_int_equal(probes_in(60, SLOW) + probes_in(12, NOTHING), 0);
