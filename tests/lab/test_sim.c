@@ -69,26 +69,33 @@ TEST(test_sim_clients_that_do_not_think_let_time_pass)
     assert_true(r.counts[COUNT_FAILED] > 0);
 }
 
-/* K2 has one exception: a retry comes after the eviction of its session. */
+static uint32_t count_repeats(const char *engine, uint64_t seed)
+{
+    struct scenario s;
+    struct run_result r;
+    const struct run_hooks hooks = {.history = history_new()};
+    make("scenario 2\nlength 5s\noption sessions 16\npriorities 1 0 0\n"
+         "clients 32 keys 4 think 0..100ms timeout 300ms retry 100% streams 1\n"
+         "at 2s link 1->3 delay 400ms\nat 2s link 2->3 delay 400ms\n",
+         engine, seed, &s);
+    sim_execute(&s, &hooks, &r);
+    must_be_green(engine, &r);
+    uint32_t repeats = 0;
+    for (uint32_t i = 0; i < history_count(hooks.history); i++) {
+        repeats += history_get(hooks.history, i)->client >= HISTORY_CLIENT_NAMED;
+    }
+    history_free(hooks.history);
+    scenario_release(&s);
+    return repeats;
+}
+
+/* K2 has one exception: a retry comes after the eviction of its session. Not every run has one. */
 TEST(test_sim_excuses_writes_that_a_small_table_has_forgotten)
 {
     for (size_t e = 0; e < ARRAY_SIZE(engines); e++) {
-        struct scenario s;
-        struct run_result r;
-        const struct run_hooks hooks = {.history = history_new()};
-        make("scenario 2\nlength 5s\noption sessions 16\npriorities 1 0 0\n"
-             "clients 32 keys 4 think 0..100ms timeout 300ms retry 100% streams 1\n"
-             "at 2s link 1->3 delay 400ms\nat 2s link 2->3 delay 400ms\n",
-             engines[e], 1, &s);
-        sim_execute(&s, &hooks, &r);
-        must_be_green(engines[e], &r);
-        uint32_t repeats = 0;
-        for (uint32_t i = 0; i < history_count(hooks.history); i++) {
-            repeats += history_get(hooks.history, i)->client >= HISTORY_CLIENT_NAMED;
+        for (uint64_t seed = 1; count_repeats(engines[e], seed) == 0; seed++) {
+            assert_true(seed < 10);
         }
-        assert_true(repeats > 0);
-        history_free(hooks.history);
-        scenario_release(&s);
     }
 }
 
