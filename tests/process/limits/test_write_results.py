@@ -1,3 +1,4 @@
+# run-tests: long
 """Under a real memory limit, bursts of transactions that write and read only wait, and the node lives."""
 
 import contextlib
@@ -33,7 +34,6 @@ def pump_until(bursts, condition, what):
     wait_for(step, what, timeout=8 * PATIENCE, step=0.001)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("txn", [put_and(LIST), put_and(*GETS), put_and(LIST, value=b"v" * 10000)], ids=range(3))
 def test_clients_that_read_get_every_response(c, txn):
     with contextlib.ExitStack() as stack:
@@ -44,7 +44,6 @@ def test_clients_that_read_get_every_response(c, txn):
             assert burst.received > 1000 * 120 * 200
 
 
-@pytest.mark.long
 def test_clients_that_read_nothing_are_closed_and_others_go_on(c):
     with contextlib.ExitStack() as stack:
         deaf = [Burst(c[1], [put_and(LIST)] * 30, reads=False) for _ in range(150)]
