@@ -251,14 +251,6 @@
     /* the heaviest client loses a waiting call; it loses a connection */                          \
     X(MEMORY_CALL_REFUSED, "memory_call_refused", MARK_ANY)                                        \
     X(MEMORY_CLIENT_CLOSED, "memory_client_closed", MARK_ANY)                                      \
-    /* A write waits for the memory of its result; further writes stay at the client. */           \
-    /* Seeds rarely get here, so tests/shrunk/writers-that-stop-reading.fault requires both. */    \
-    X(MEMORY_RESULT_WAITS, "memory_result_waits", 0)                                               \
-    X(MEMORY_WINDOW_WITHHELD, "memory_window_withheld", 0)                                         \
-    /* A client that reads nothing is closed. No simulated client stalls for that long. */         \
-    X(MEMORY_READER_CLOSED, "memory_reader_closed", 0)                                             \
-    /* A put would make its lease too large to expire. No seed has that many keys. */              \
-    X(MEMORY_LEASE_FULL, "memory_lease_full", 0)                                                   \
     /* A RangeStream that cannot begin ends with Unimplemented. */                                 \
     X(STREAM_FALLS_BACK, "stream_falls_back", MARK_ANY)                                            \
     /* two states don't fit: the old one is deleted; it only leaves memory; it comes back */       \

@@ -3,7 +3,6 @@
  */
 #include "kv/api/api_internal.h"
 #include "kv/api/api_share.h"
-#include "kv/replica/replica_backlog.h"
 #include "kv/state/footprint.h"
 
 enum { REVIEW_US = 1000 * 1000 };
@@ -45,7 +44,6 @@ int api_write(struct api_call *call, const struct ProtobufCMessage *request)
         result_gate_enter(&a->share.results, &call->share.flow->results, t)) {
         return api_submit(call);
     }
-    replica_mark(a->replica, MARK_MEMORY_RESULT_WAITS);
     list_push_back(&a->share.held, &call->node);
     /* Some connections cannot be paused. Closing one for its held writes would lose the responses
      * of its applied writes. */
@@ -93,9 +91,6 @@ void api_results_resume(struct api_connection *c)
             begin(t);
         }
         result_gate_offer(g, account_at(node));
-    }
-    if (is_crowded(c)) {
-        replica_mark(c->api->replica, MARK_MEMORY_WINDOW_WITHHELD);
     }
     if (c->grpc != NULL) {
         grpc_withhold(c->grpc, is_crowded(c));
@@ -175,7 +170,6 @@ struct api_connection *api_results_stalled(struct api *a)
         struct api_connection *c = container_of(link, struct api_connection, node);
         LIST_FOR_EACH(&c->flows, node) {
             if (result_gate_evicts(&a->share.results, account_at(node))) {
-                replica_mark(a->replica, MARK_MEMORY_READER_CLOSED);
                 return c;
             }
         }

@@ -74,7 +74,6 @@ bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_a
     const uint64_t limit = lowest_limit(m);
     if (limit != UINT64_MAX &&
         footprint_overfills_lease(m->ctx->state, args->tag, args->request, expiry_max(limit))) {
-        context_mark(m->ctx, MARK_MEMORY_LEASE_FULL);
         return false;
     }
     if (is_put && !footprint_may_rewrite(args->tag, args->request)) {
