@@ -25,7 +25,7 @@ struct status_log {
     uint32_t snapshot_from;
     uint64_t snapshots;
     uint64_t snapshot_bytes;
-    uint8_t snapshot_wait; /* enum snapshot_wait */
+    enum snapshot_wait snapshot_wait;
     uint64_t states_dropped;
     bool unloaded;
     uint32_t alarms_count;

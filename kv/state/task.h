@@ -36,7 +36,7 @@ struct task {
     bool worth_keeping; /* the plan is a long one, so it goes on after a wait for rows, too */
 
     /* A read has no place in the log, so it is recognized by these. */
-    uint8_t tag;
+    enum request_tag tag;
     struct buf read;
 
     struct caller caller;

@@ -47,7 +47,7 @@ struct key {
 struct put {
     struct ledger_request request;
     bool sent, refused, repeated;
-    uint8_t lease_end; /* enum lease_end */
+    enum lease_end lease_end;
     struct witness refused_by;
     int64_t revision; /* This is 0 until the put has a place in the history. */
 };

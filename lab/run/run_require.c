@@ -19,7 +19,7 @@
 #include "lab/scenario/scenario_version.h"
 
 static const struct {
-    uint8_t counter; /* enum run_counter */
+    enum run_counter counter;
     bool simulated;
 } COUNTS[] = {
 #define X(name, word, simulated) {COUNT_##name, simulated},

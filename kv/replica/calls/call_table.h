@@ -13,7 +13,7 @@
 #include "kv/replica/core/members.h"
 #include "kv/replica/core/output.h"
 
-enum call_kind {
+enum call_kind : uint8_t {
     CALL_FREE,
     CALL_WRITE,
     CALL_READ,
@@ -34,12 +34,12 @@ struct call {
     struct list_node node;
     struct timer timer; /* its deadline */
     uint64_t id;        /* the driver's name for it; an internal call has none */
-    uint8_t kind;       /* enum call_kind */
+    enum call_kind kind;
     struct caller caller;
     struct stages stages; /* its stopwatch, unless it is in a group */
 
     /* Each of these is for one kind of call. */
-    uint8_t tag;              /* a read's request_tag */
+    enum request_tag tag; /* of a read */
     struct blob *request;     /* a read's request; the table frees it */
     struct call_group *group; /* a write's batch, until the command is applied */
     uint32_t position;        /* a write's place in that batch */

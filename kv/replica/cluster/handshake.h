@@ -19,7 +19,7 @@ struct handshake {
 
     /* What the answer to the last hello depends on. */
     uint32_t dialler_known; /* the number of its sender's membership, or UINT32_MAX */
-    uint8_t verdict;        /* the enum claim_verdict on its join request */
+    enum claim_verdict verdict; /* on its join request */
 };
 
 /* These implement replica_hello and replica_greet. */

@@ -41,7 +41,7 @@ struct context {
     /* The engine's status, which replica.c refreshes whenever it may have changed. */
     uint32_t configuration;
     const struct engine_ops *engine;
-    uint8_t role;
+    enum consensus_role role;
     uint32_t leader; /* consensus_status.proposer; with a leaderless engine, usually this node */
     uint64_t epoch;
 

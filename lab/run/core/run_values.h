@@ -21,7 +21,7 @@ enum {
 /* Keys: registers r0 r1 .., lists l0 .., pairs t0a t0b .. that transactions use, leased e00 ..,
  * u0 .. of users. In an unmanaged store, deletes go to d0 .. instead of the registers, because one
  * with an unknown outcome would excuse any later loss of its key. */
-enum key_space {
+enum key_space : uint8_t {
     KEY_REGISTER,
     KEY_LIST,
     KEY_PAIR_A,
@@ -33,7 +33,7 @@ enum key_space {
 };
 
 struct run_key {
-    uint8_t space; /* enum key_space */
+    enum key_space space;
     uint32_t number;
 };
 

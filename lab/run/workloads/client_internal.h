@@ -20,12 +20,12 @@ enum {
 
 #define NEVER_RECORDED UINT32_MAX
 
-enum txn_variant { TXN_WRITE, TXN_READ, TXN_SWAP, TXN_VARIANTS };
+enum txn_variant : uint8_t { TXN_WRITE, TXN_READ, TXN_SWAP, TXN_VARIANTS };
 
 /* What a client wants done; lasts over retries. */
 struct run_op {
-    uint8_t kind;    /* enum scenario_op_kind */
-    uint8_t variant; /* TXN: enum txn_variant */
+    enum scenario_op_kind kind;
+    enum txn_variant variant; /* of a TXN */
     bool final;      /* one of the reads of the end */
     bool unknown;    /* a write that may have been applied, or may yet be */
     struct run_key key;
@@ -42,12 +42,12 @@ struct run_op {
 };
 
 /* A client travels while it waits out the round trip to a node at another site. */
-enum client_state { CLIENT_THINKS, CLIENT_TRAVELS, CLIENT_WAITS, CLIENT_DONE };
+enum client_state : uint8_t { CLIENT_THINKS, CLIENT_TRAVELS, CLIENT_WAITS, CLIENT_DONE };
 
 struct run_client {
     struct key_clients *all;
     uint32_t id;
-    uint8_t state; /* enum client_state */
+    enum client_state state;
     struct rng rng;
     uint64_t name;    /* in the history */
     uint64_t wake_us; /* UINT64_MAX: somebody else decides when it goes on */

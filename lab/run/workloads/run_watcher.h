@@ -13,10 +13,10 @@
 
 #include "lab/run/core/run_ledger.h"
 
-enum watcher_state { WATCHER_FREE, WATCHER_WANTED, WATCHER_ASKED, WATCHER_CREATED };
+enum watcher_state : uint8_t { WATCHER_FREE, WATCHER_WANTED, WATCHER_ASKED, WATCHER_CREATED };
 
 struct run_watcher {
-    uint8_t state; /* enum watcher_state */
+    enum watcher_state state;
     bool cancels;
     int64_t id;
     struct witness name; /* Its owner sets the node, the stream and the number. */

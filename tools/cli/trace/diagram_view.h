@@ -9,6 +9,7 @@
 #define SYNOD_TOOLS_CLI_TRACE_DIAGRAM_VIEW_H
 
 #include "base/buf.h"
+#include "consensus/consensus.h"
 #include "consensus/message.h"
 #include "consensus/trace.h"
 
@@ -33,20 +34,20 @@ struct diagram_event {
     uint32_t node;          /* MESSAGE: sender; 0: the event concerns no single node */
     uint32_t to;            /* MESSAGE: receiver; RECEIVE, whose message was not recorded: sender */
     uint32_t configuration; /* of the node; not of a MESSAGE */
-    uint8_t engine;
+    enum engine_id engine;
     uint8_t kind;
-    uint8_t message; /* enum message_type */
+    enum message_type message;
     bool reject;
 };
 
-enum diagram_span_kind { SPAN_LEADER, SPAN_DOWN, SPAN_PAUSED, SPAN_DISK };
+enum diagram_span_kind : uint8_t { SPAN_LEADER, SPAN_DOWN, SPAN_PAUSED, SPAN_DISK };
 
 /* A stretch of time in the lane of the node that `cause` has happened to. */
 struct diagram_span {
     uint64_t from_us;
     uint64_t to_us;
     const struct diagram_event *cause;
-    uint8_t kind; /* enum diagram_span_kind */
+    enum diagram_span_kind kind;
 };
 
 struct diagram_view {
