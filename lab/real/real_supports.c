@@ -91,6 +91,10 @@ int real_supports(const struct scenario *scenario, const struct real_options *op
         err = ERR_UNSUPPORTED;
     }
     scenario_release(&plain);
+    if (err == OK && scenario->card_rate != 0) {
+        ERR_IGNORE(buf_printf(error, "network card: only the simulator's links share a card"));
+        err = ERR_UNSUPPORTED;
+    }
     if (err == OK && own_engine_is(scenario->engine)) {
         ERR_IGNORE(buf_printf(error, "engine %s: the server lacks it; leave out --real",
                               engine_name(scenario->engine)));

@@ -19,9 +19,14 @@ static struct flight *flight_of(struct list_node *node)
     return list_entry(node, struct flight, node);
 }
 
+static uint64_t rate_of(const struct link *link)
+{
+    return u64_min(link->state.rate, link->card_share);
+}
+
 static uint64_t wire_us(const struct link *link, uint64_t size)
 {
-    return size * SECOND_US / link->state.rate;
+    return size * SECOND_US / rate_of(link);
 }
 
 static struct flight *unlink_flight(struct link *link, struct list_node *node)
@@ -48,7 +53,7 @@ void sim_flight_free(struct flight *flight)
 
 void link_init(struct link *link, const struct link_state *state)
 {
-    *link = (struct link) {.state = *state};
+    *link = (struct link) {.state = *state, .card_share = UINT64_MAX};
     list_init(&link->lanes[LANE_URGENT].flights);
     list_init(&link->lanes[LANE_BULK].flights);
 }
@@ -78,13 +83,36 @@ void link_change(struct link *link, const struct link_state *state, uint64_t now
     }
 }
 
+/* Moves a time at which some byte would have left at old_rate to when it leaves now. */
+static void retime(const struct link *link, uint64_t old_rate, uint64_t *at_us, uint64_t now_us)
+{
+    if (*at_us > now_us) {
+        *at_us = now_us + ((((*at_us - now_us) * old_rate) + (rate_of(link) / 2)) / rate_of(link));
+    }
+}
+
+void link_limit(struct link *link, uint64_t card_share, uint64_t now_us)
+{
+    const uint64_t old_rate = rate_of(link);
+    link->card_share = card_share;
+    if (rate_of(link) == old_rate) {
+        return;
+    }
+    for (struct lane *lane = link->lanes; lane <= &link->lanes[LANE_BULK]; lane++) {
+        LIST_FOR_EACH(&lane->flights, node) {
+            retime(link, old_rate, &flight_of(node)->left_us, now_us);
+        }
+        retime(link, old_rate, &lane->free_us, now_us);
+    }
+}
+
 uint64_t link_backlog(const struct link *link, enum message_lane which, uint64_t now_us)
 {
     const struct lane *lane = &link->lanes[which];
     if (!link->state.reorder) {
         return lane->bytes; /* TCP keeps what the receiver has not taken */
     }
-    return (lane->free_us - u64_min(lane->free_us, now_us)) * link->state.rate / SECOND_US;
+    return (lane->free_us - u64_min(lane->free_us, now_us)) * rate_of(link) / SECOND_US;
 }
 
 void link_transmit(struct link *link, struct flight *flight, uint64_t now_us)

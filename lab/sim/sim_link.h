@@ -49,6 +49,7 @@ struct lane {
 struct link {
     struct link_state state;
     struct lane lanes[2]; /* by enum message_lane; the free_us of the bulk lane counts both */
+    uint64_t card_share;  /* the bytes a second that the sender's card allows this link */
     uint64_t wake_us;     /* of the pending EVENT_LINK; 0: there is none */
     uint32_t wake_number; /* of that event; events with other numbers are void */
     uint64_t reset_us;    /* when TCP gives up the blocked lanes; 0: none is blocked */
@@ -63,6 +64,10 @@ void link_release(struct link *link);
 
 /* Changes the state. What has not left yet is sent at the new rate. */
 void link_change(struct link *link, const struct link_state *state, uint64_t now_us);
+
+/* Sets the link's share of its sender's card. The bytes that have not left yet are sent at the new
+ * rate, except that a datagram keeps its time of arrival. */
+void link_limit(struct link *link, uint64_t card_share, uint64_t now_us);
 
 /* Returns how many bytes of one lane the sender still has to keep. */
 uint64_t link_backlog(const struct link *link, enum message_lane which, uint64_t now_us);

@@ -9,6 +9,7 @@
 #include "lab/check/waste.h"
 #include "lab/run/core/availability.h"
 #include "lab/run/measure.h"
+#include "lab/sim/sim_card.h"
 #include "lab/sim/sim_internal.h"
 #include "lab/sim/sim_link.h"
 #include "lab/support/entries.h"
@@ -91,6 +92,71 @@ TEST(test_link_queue_leaves_at_the_new_rate)
     post(&link, (struct sending) {LANE_BULK, RATE, 0, DELAY_US});
     link_change(&link, &(struct link_state) {.rate = UINT64_C(1000) * RATE}, 7);
     assert_int_equal(next_due_us(&link, RATE), 7 + 1000 + DELAY_US);
+}
+
+enum { CARD_NODES = 4 };
+
+/* Node 1 sends over a card of RATE bytes a second. Its link to node 2 has the given rate. */
+struct sender {
+    struct scenario s;
+    struct link links[CARD_NODES + 1];
+};
+
+static void sender_init(struct sender *n, uint64_t rate_to_2)
+{
+    n->s = (struct scenario) {.nodes = CARD_NODES, .card_rate = RATE};
+    for (uint32_t to = 1; to <= CARD_NODES; to++) {
+        link_init(&n->links[to], &(struct link_state) {.rate = to == 2 ? rate_to_2 : RATE});
+    }
+}
+
+static void sender_post(struct sender *n, uint32_t to, struct sending sending)
+{
+    (void) card_divide(&n->s, n->links, &n->links[to], sending.now_us);
+    post(&n->links[to], sending);
+}
+
+/* Divides the card again whenever a link runs out of data, as the simulator does. */
+static void sender_drain(struct sender *n, uint64_t now_us)
+{
+    while (now_us != UINT64_MAX) {
+        now_us = card_divide(&n->s, n->links, NULL, now_us);
+    }
+}
+
+TEST(test_card_snapshot_halves_the_rate_of_another_link_but_does_not_block_it)
+{
+    struct sender n;
+    sender_init(&n, RATE);
+    sender_post(&n, 2, (struct sending) {LANE_BULK, 900000, 0, 0});
+    sender_post(&n, 3, (struct sending) {LANE_BULK, 10000, 5000, 0});
+    sender_drain(&n, 5000);
+    assert_int_equal(next_due_us(&n.links[3], 10000), 5000 + (2 * 10000));
+    assert_int_equal(next_due_us(&n.links[2], 900000), 900000 + 10000);
+}
+
+TEST(test_card_slow_link_leaves_its_share_to_the_others)
+{
+    struct sender n;
+    sender_init(&n, RATE / 5);
+    for (uint32_t to = 2; to <= CARD_NODES; to++) {
+        sender_post(&n, to, (struct sending) {LANE_BULK, 40000, 0, 0});
+    }
+    sender_drain(&n, 0);
+    assert_int_equal(next_due_us(&n.links[2], 40000), 200000);
+    assert_int_equal(next_due_us(&n.links[3], 40000), 100000);
+    assert_int_equal(next_due_us(&n.links[4], 40000), 100000);
+}
+
+TEST(test_card_broken_link_gives_up_its_share)
+{
+    struct sender n;
+    sender_init(&n, RATE);
+    sender_post(&n, 2, (struct sending) {LANE_BULK, 900000, 0, 0});
+    sender_post(&n, 3, (struct sending) {LANE_BULK, 10000, 0, 0});
+    assert_int_equal(link_break(&n.links[2], 0, 4000), 1);
+    sender_drain(&n, 4000);
+    assert_int_equal(next_due_us(&n.links[3], 10000), 4000 + 8000);
 }
 
 /* Carries the same large value each time. Returns its size. */
@@ -217,6 +283,28 @@ TEST(test_links_reorder_and_report_losses_as_the_script_says)
             fail_msg("%s: %s", cases[i].lines, r.red ? r.text : "other counts than expected");
         }
     }
+}
+
+/* Returns the puts that 3 s of large values complete, after these lines. */
+static uint64_t large_puts(const char *lines)
+{
+    char text[256];
+    struct run_result r;
+    (void) snprintf(text, sizeof text,
+                    "clients 16 keys 100 think 0 value 16KiB sticky leader\nmix put 1\n%s", lines);
+    run_raft(text, &r);
+    assert_false(r.red);
+    return r.length_counts[COUNT_WRITES_OK];
+}
+
+TEST(test_links_card_limits_what_a_leader_sends_to_all_followers)
+{
+    enum { ALLOWED = 3 * 256 }; /* The card sends 256 values a second. */
+    assert_in_range(large_puts("network rate 4MiB"), ALLOWED * 3 / 4, ALLOWED);
+    assert_in_range(large_puts("network card 4MiB"), ALLOWED * 3 / 8, ALLOWED / 2);
+    assert_in_range(large_puts("network card 4MiB reorder on"), ALLOWED * 3 / 8, ALLOWED / 2);
+    assert_in_range(large_puts("network card 4MiB\nat 500ms crash follower"), ALLOWED * 3 / 4,
+                    ALLOWED);
 }
 
 TEST(test_links_lost_packet_delays_a_tcp_stream_and_no_engine_sends_it_again)
