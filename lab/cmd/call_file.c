@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "lab/scenario/site.h"
+#include "lab/scenario/timing.h"
 
 static const char *const OPS[] = {
 #define X(name, word) [SCENARIO_OP_##name] = (word),
@@ -39,7 +40,7 @@ static void put_run(struct json *j, const struct record *r)
     json_exact(j, "seed", s->seed);
     json_u64(j, "from_us", record_begin_us(r));
     json_u64(j, "to_us", record_end_us(r));
-    json_u64(j, "election_us", s->options[OPTION_ELECTION]);
+    json_u64(j, "election_us", timing_of(s).election_us);
     json_bool(j, "probes", s->probes == SWITCH_ON);
     json_bool(j, "limited_space", scenario_limits_space(s));
 }

@@ -66,7 +66,7 @@ static const struct cmd_flag compare_flags[] = {
     {"etcd", 0, FLAG_TEXT, "FILE", .help = "the program for --engine etcd (etcd from PATH)"},
     {"baseline", 0, FLAG_TEXT, "FILE",
      .help = "rank the engines against the one in FILE, the JSON of an earlier comparison with the "
-             "same scripts, seeds and modes"},
+             "same seeds and modes, and scripts that differ at most in their options"},
     CMD_NUMBER("nodes", 'n', 3, SCENARIO_NODES_MAX,
                "3 to 7 nodes, for the scripts that work at any size (each script's own)"),
     CMD_STORE,
@@ -209,6 +209,7 @@ static int parse_compare(const struct cmd_args *args, struct compare_options *o,
     o->seed_set = cmd_given(args, "seed");
     o->store = cmd_text(args, "store");
     o->netns = cmd_given(args, "netns");
+    o->baseline_path = cmd_text(args, "baseline");
     o->run.chunk = 1;
     if (o->run.trials == 0 && o->run.real) {
         o->run.trials = TRIALS_REAL;
@@ -307,16 +308,25 @@ static int finish_compare(const struct comparison *c, const struct cmd_args *arg
                                                         : CMD_GREEN;
 }
 
-static int load_baseline(struct compare_options *o, const char *path, struct buf *error)
+static int load_baseline(struct compare_options *o, struct compare_script *scripts, uint32_t count,
+                         struct buf *error)
 {
     struct buf text;
-    int err = cmd_read_result(path, &text, &o->baseline, error);
-    buf_clear(&text);
-    o->baseline_path = path;
-    if (err == OK && baseline_add(o, &text) != OK) {
-        err = cmd_wrong(error, "--baseline %s: %.*s", path, (int) text.size, (char *) text.data);
-    }
+    int err = cmd_read_result(o->baseline_path, &text, &o->baseline, error);
     buf_release(&text);
+    for (uint32_t i = 0; i < count && err == OK; i++) {
+        err = baseline_keep_timing(o, &scripts[i], error);
+    }
+    return err;
+}
+
+static int add_baseline(struct compare_options *o, struct buf *error)
+{
+    text_add(error, "--baseline %s: ", o->baseline_path);
+    int err = baseline_add(o, error);
+    if (err == OK) {
+        buf_clear(error);
+    }
     return err;
 }
 
@@ -403,6 +413,9 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
     } else if (result == OK) {
         result = library_load(args->cli.words, args->cli.words_count, &scripts, &count, error);
     }
+    if (result == OK && options.baseline_path != NULL) {
+        result = load_baseline(&options, scripts, count, error);
+    }
     for (uint32_t i = 0; i < count && result == OK && cmd_given(args, "nodes"); i++) {
         result = series_check_resize(scripts[i].path, &scripts[i].scenario, error);
     }
@@ -428,8 +441,8 @@ static int run_compare(const struct cmd_args *args, struct buf *error)
         if (situation_has_series(&options) && !cmd_given(args, "trials") && !options.run.real) {
             options.run.trials = TRIALS_SITUATIONS;
         }
-        if (cmd_given(args, "baseline")) {
-            result = load_baseline(&options, cmd_text(args, "baseline"), error);
+        if (options.baseline != NULL) {
+            result = add_baseline(&options, error);
         }
         result = result != OK ? result : run_scripts(&options, args, error);
     }

@@ -10,10 +10,14 @@
 
 #include <jansson.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "consensus/engine.h"
 #include "lab/compare/situation.h"
+#include "lab/real/process.h"
+#include "lab/scenario/scenario_hint.h"
+#include "lab/scenario/timing.h"
 
 #define SAMPLE_MAX 1e15
 
@@ -84,17 +88,112 @@ static bool has_obstacle(const json_t *cell)
     return json_object_get(cell, "obstacle") != NULL;
 }
 
+/* ---- Other options ---- */
+
+/* Returns whether the file has a readable script of this name. Release `saved` in any case. */
+static bool parse_saved(const struct compare_options *o, const struct compare_script *s,
+                        struct scenario *saved)
+{
+    return scenario_parse(bytes_str(text_of(find_script(o, s), "script")), saved, NULL) == OK;
+}
+
+static bool is_timed_alike(const struct scenario *a, const struct scenario *b)
+{
+    const struct scenario_timing x = timing_of(a);
+    const struct scenario_timing y = timing_of(b);
+    return memcmp(&x, &y, sizeof x) == 0;
+}
+
+int baseline_keep_timing(const struct compare_options *o, struct compare_script *s,
+                         struct buf *error)
+{
+    struct scenario saved;
+    int err = OK;
+    if (parse_saved(o, s, &saved) && !is_timed_alike(&saved, &s->scenario) &&
+        !scenario_has_timing(&s->scenario)) {
+        struct buf line;
+        buf_init(&line, SIZE_MAX / 2);
+        timing_print(&saved, &line);
+        char *path = process_text("%s+%.*s", s->path, (int) line.size, line.data);
+        buf_release(&line);
+        free(s->path);
+        s->path = path;
+        scenario_release(&s->scenario);
+        err = scenario_load(path, &s->scenario, error);
+    }
+    scenario_release(&saved);
+    return err;
+}
+
+static void add_change(const struct scenario *saved, const struct scenario *now,
+                       enum scenario_option option, struct buf *out)
+{
+    text_add(out, "`%s` from ", scenario_option_words[option]);
+    scenario_print_option(saved, option, out);
+    text_add(out, " to ");
+    scenario_print_option(now, option, out);
+}
+
+void baseline_changes(const struct compare_options *o, const struct compare_script *s,
+                      struct buf *out)
+{
+    struct scenario saved;
+    const bool is_sound = parse_saved(o, s, &saved);
+    ASSERT(is_sound);
+    for (uint32_t i = 0; i < SCENARIO_OPTIONS; i++) {
+        if (saved.options[i] != s->scenario.options[i]) {
+            text_add(out, "%s", out->size > 0 ? ", " : "");
+            add_change(&saved, &s->scenario, i, out);
+        }
+    }
+    scenario_release(&saved);
+}
+
 /* ---- Does the file fit? ---- */
 
+static int check_options(const struct compare_options *o, const struct compare_script *s,
+                         struct buf *error)
+{
+    static const enum scenario_option load_and_faults[] = {
+        OPTION_GRPC,         OPTION_FLOOD,        OPTION_FLOOD_CONNECTIONS, OPTION_FLOOD_VALUE,
+        OPTION_FLOOD_EVERY,  OPTION_FLOOD_LEASE,  OPTION_LISTERS,           OPTION_LIST_EVERY,
+        OPTION_HEALTH_CHECK, OPTION_PIPE_FAULTS,  OPTION_DISK_FILL,         OPTION_DISK_FREE,
+        OPTION_DISK_SIZE,    OPTION_MEMORY_POOLS, OPTION_MIXED_LIMITS,
+    };
+    struct scenario saved;
+    int err = OK;
+    if (!parse_saved(o, s, &saved)) {
+        err = TEXT_FAIL(error, ERR_INVALID, "its text of %s is missing or damaged", s->name);
+    } else if (!is_timed_alike(&saved, &s->scenario)) {
+        err = TEXT_FAIL(error, ERR_INVALID, "it ran %s with another `timing`", s->name);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(load_and_faults) && err == OK; i++) {
+        if (saved.options[load_and_faults[i]] != s->scenario.options[load_and_faults[i]]) {
+            text_add(error, "your %s changes ", s->name);
+            add_change(&saved, &s->scenario, load_and_faults[i], error);
+            err = TEXT_FAIL(error, ERR_INVALID, ", which is part of the load or the faults");
+        }
+    }
+    scenario_release(&saved);
+    return err;
+}
+
+static bool begins(const char *line, const char *word)
+{
+    return strncmp(line, word, strlen(word)) == 0;
+}
+
 /* Takes the next line off a printed script, or returns an empty one at its end. Comments change no
- * run, and the seed has a check of its own, so this skips both. */
+ * run, and the seed, the options and the timing have checks of their own, so this skips them. */
 static struct bytes next_line(const char **text)
 {
     while (**text != '\0') {
         const char *line = *text;
         size_t size = strcspn(line, "\n");
         *text += size + strspn(line + size, "\n");
-        if (size > 0 && line[0] != '#' && strncmp(line, "seed ", strlen("seed ")) != 0) {
+        const bool is_checked_apart =
+            begins(line, "seed ") || begins(line, "option ") || begins(line, "timing ");
+        if (size > 0 && line[0] != '#' && !is_checked_apart) {
             return bytes_of(line, size);
         }
     }
@@ -157,7 +256,10 @@ static int check_script(const struct compare_options *o, const struct compare_sc
     if (find_cell(o, s) == NULL) {
         return TEXT_FAIL(error, ERR_INVALID, "it has several engines; give --engine one of them");
     }
-    int err = check_lines(s, text_of(saved, "script"), error);
+    int err = check_options(o, s, error);
+    if (err == OK) {
+        err = check_lines(s, text_of(saved, "script"), error);
+    }
     return err != OK ? err : check_samples(o, find_cell(o, s), error);
 }
 
@@ -256,6 +358,31 @@ void baseline_round(struct measured *m)
         (void) snprintf(text, sizeof text, "%.9g", m->values[i]);
         m->values[i] = strtod(text, NULL);
     }
+}
+
+void baseline_note_options(const struct compare_options *o, struct buf *out)
+{
+    struct buf first;
+    struct buf own;
+    bool is_common = true;
+    buf_init(&first, SIZE_MAX / 2);
+    buf_init(&own, SIZE_MAX / 2);
+    baseline_changes(o, o->scripts, &first);
+    for (const struct compare_script *s = o->scripts; s < o->scripts + o->scripts_count; s++) {
+        buf_clear(&own);
+        baseline_changes(o, s, &own);
+        is_common = is_common && bytes_equal(buf_bytes(&own), buf_bytes(&first));
+        if (own.size > 0) {
+            text_add(out, "%sOptions changed in %s: %.*s.", out->size > 0 ? " " : "", s->name,
+                     (int) own.size, own.data);
+        }
+    }
+    if (is_common && first.size > 0) {
+        buf_clear(out);
+        text_add(out, "Options changed: %.*s.", (int) first.size, first.data);
+    }
+    buf_release(&own);
+    buf_release(&first);
 }
 
 void baseline_note(const struct compare_options *o, struct buf *out)

@@ -15,6 +15,11 @@ enum { BASELINE_RULES = 2 };
 
 extern const struct engine_ops baseline_engine;
 
+/* If the script's options give it another timing (timing.h) than o->baseline had, reads the script
+ * again with the saved timing, and adds that to its path. Errors: those of scenario_load. */
+MUST_USE int baseline_keep_timing(const struct compare_options *o, struct compare_script *s,
+                                  struct buf *error);
+
 /* Checks that o->baseline fits the options, whose scripts and trials must be final, and adds
  * baseline_engine to them. Errors: ERR_INVALID, with the cause. */
 MUST_USE int baseline_add(struct compare_options *o, struct buf *error);
@@ -25,6 +30,13 @@ void baseline_trial(const struct compare_options *o, const struct compare_script
 
 /* Rounds the measures of a fresh trial as JSON does, so that equal runs show no difference. */
 void baseline_round(struct measured *m);
+
+/* Fills an empty buffer with the options that differ from the saved ones, with both values. */
+void baseline_changes(const struct compare_options *o, const struct compare_script *s,
+                      struct buf *out);
+
+/* Fills an empty buffer with each script's changed options, or only once if all have the same. */
+void baseline_note_options(const struct compare_options *o, struct buf *out);
 
 /* Says which engine the baseline is, and names the scripts that are not compared. */
 void baseline_note(const struct compare_options *o, struct buf *out);

@@ -162,7 +162,8 @@ static int load(const char *path, struct compare_script *scripts, uint32_t *coun
         struct compare_script *script = &scripts[(*count)++];
         const char *at = scenario_is_point(&series.points[i]) ? "@" : "";
         scenario_copy(&script->scenario, &series.points[i]);
-        script->path = process_text("%s%s%s", file, at, script->scenario.point.value);
+        script->path =
+            process_text("%s%s%s%s", file, at, script->scenario.point.value, series_timing(path));
         script->name = process_text("%s%s%s", name, at, script->scenario.point.value);
         if (is_twice(scripts, *count)) {
             err = TEXT_FAIL(error, ERR_INVALID, "%s is given twice", script->name);

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "lab/run/measure.h"
+#include "lab/scenario/timing.h"
 #include "lab/support/stats.h"
 
 /* Failed calls also count for this many election timeouts after a fault. */
@@ -65,7 +66,7 @@ static enum window window_of(const struct record *r, const struct logged_call *c
     if (call->start_us < span->to_us) {
         return WINDOW_FAULT;
     }
-    const uint64_t aftermath_us = AFTERMATH_ELECTIONS * r->scenario->options[OPTION_ELECTION];
+    const uint64_t aftermath_us = AFTERMATH_ELECTIONS * timing_of(r->scenario).election_us;
     return call->start_us - span->to_us < aftermath_us ? WINDOW_AFTERMATH : WINDOW_NONE;
 }
 

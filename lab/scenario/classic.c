@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "lab/scenario/scenario_field.h"
 #include "lab/scenario/scenario_hint.h"
+#include "lab/scenario/timing.h"
 
 enum { START_ELECTIONS = 4 };
 
@@ -25,7 +26,7 @@ static bool forbids_something(const struct scenario *s)
  * clients start later only if no step or `never` depends on their times. */
 static void await_first_leader(struct scenario *s)
 {
-    uint64_t wait_us = START_ELECTIONS * s->options[OPTION_ELECTION];
+    uint64_t wait_us = START_ELECTIONS * timing_of(s).election_us;
     uint64_t warm_up_us = scenario_warm_up_us(s);
     bool may_move = s->steps_count == 0 && !forbids_something(s);
     if (may_move && scenario_workload_us(s) == 0 && warm_up_us < wait_us) {

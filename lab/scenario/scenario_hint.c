@@ -136,3 +136,11 @@ const char *scenario_option_meant(struct bytes word)
     }
     return suggest(key, scenario_option_words, SCENARIO_OPTIONS);
 }
+
+void scenario_print_option(const struct scenario *s, enum scenario_option option, struct buf *out)
+{
+    char text[FIELD_TEXT_MAX];
+    const struct bytes word = bytes_str(scenario_option_words[option]);
+    field_text(field_find(scenario_fields, "option", word), s, text);
+    text_add(out, "%s", text);
+}

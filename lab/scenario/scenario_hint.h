@@ -27,4 +27,7 @@ const char *scenario_option_setting(enum scenario_option option);
 /* Returns the option that a misspelled word or the name of a setting probably means, or NULL. */
 const char *scenario_option_meant(struct bytes word);
 
+/* Adds the value of an option, as a script writes it. */
+void scenario_print_option(const struct scenario *s, enum scenario_option option, struct buf *out);
+
 #endif

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lab/scenario/timing.h"
+
 enum { STRETCH_MAX = 20 }; /* Progress makes a phase at most this many times as long. */
 
 uint64_t run_now(const struct run *r)
@@ -30,13 +32,7 @@ void run_progress(struct run *r)
 
 uint64_t run_elections(const struct run *r, uint64_t count)
 {
-    static const enum scenario_option waits[] = {OPTION_RETRY, OPTION_ELECTION_SPREAD,
-                                                 OPTION_CANDIDATE, OPTION_CANDIDATE_SPREAD};
-    uint64_t longest = r->scenario->options[OPTION_ELECTION];
-    for (uint32_t i = 0; i < ARRAY_SIZE(waits); i++) {
-        longest = u64_max(longest, r->scenario->options[waits[i]]);
-    }
-    return count * longest;
+    return count * timing_longest_option_us(r->scenario);
 }
 
 uint64_t run_strict_timeout_us(const struct run *r)

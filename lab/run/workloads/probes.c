@@ -22,6 +22,7 @@
 #include "lab/run/core/availability.h"
 #include "lab/run/core/run_ledger.h"
 #include "lab/run/workloads/workload.h"
+#include "lab/scenario/timing.h"
 #include "lab/support/ask.h"
 
 enum { LATENCIES = 4, TIMEOUT_ELECTIONS = 10, INTERVAL_MIN_US = 2000 };
@@ -152,7 +153,7 @@ static void send_probe(struct probes *p, uint32_t node)
         .tag = TAG_TXN,
         .request = buf_bytes(&r->request),
         .caller = run_root(r),
-        .timeout_us = u64_max(r->scenario->timeout_us, run_elections(r, TIMEOUT_ELECTIONS)),
+        .timeout_us = u64_max(r->scenario->timeout_us, TIMEOUT_ELECTIONS * timing_of(r->scenario).wait_us),
     };
     r->world->ops->call(r->world, &call);
 }
@@ -254,9 +255,9 @@ struct workload *probes_new(struct run *r)
     p->err = ERR_TIMEOUT;
     p->measure = s->probes == SWITCH_ON;
     uint64_t warm_up_us = scenario_warm_up_min_us(s);
-    p->from_us = warm_up_us - u64_min(warm_up_us, run_elections(r, 1));
+    p->from_us = warm_up_us - u64_min(warm_up_us, timing_of(r->scenario).wait_us);
     p->interval_us =
-        u64_min(s->options[OPTION_HEARTBEAT], limit_us != 0 ? limit_us / 2 : UINT64_MAX);
+        u64_min(timing_of(s).heartbeat_us, limit_us != 0 ? limit_us / 2 : UINT64_MAX);
     p->interval_us = u64_max(p->interval_us, INTERVAL_MIN_US);
     p->node = 1;
     rest(p, scenario_workload_us(s), false);

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/version.h"
 #include "lab/run/workloads/workload.h"
+#include "lab/scenario/timing.h"
 
 enum {
     TIMEOUT_ELECTIONS = 4,
@@ -102,7 +103,7 @@ static void call(struct run *r, struct run_operator *o)
                                   .bound = true,
                                   .change = &o->change,
                                   .newcomer = o->subject,
-                                  .timeout_us = run_elections(r, TIMEOUT_ELECTIONS)};
+                                  .timeout_us = TIMEOUT_ELECTIONS * timing_of(r->scenario).wait_us};
     o->waits = true;
     o->floor = o->all->told;
     sleep_us(r, o, call.timeout_us + PATIENCE_US);
@@ -243,7 +244,7 @@ static bool take_refusal(struct run *r, struct run_operator *o, int err)
     }
     run_count(r, COUNT_REFUSED);
     if (passes && ++o->refusals < REFUSALS_MAX && r->phase == PHASE_FAULTS) {
-        sleep_us(r, o, run_elections(r, 1));
+        sleep_us(r, o, timing_of(r->scenario).wait_us);
     } else {
         run_refused(r, &o->step,
                     err == ERR_ROOM

@@ -9,6 +9,7 @@
 #include "kv/state/session/session.h"
 #include "lab/run/core/run_ledger.h"
 #include "lab/run/workloads/workload.h"
+#include "lab/scenario/timing.h"
 #include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -51,7 +52,7 @@ static void answered(struct workload *w, uint32_t index, const struct run_answer
                        run_witness(WITNESS_CALL, r, answer->node));
     }
     u->waits = false;
-    u->wake_us = run_now(r) + rng_between(&u->rng, 1, r->scenario->options[OPTION_ELECTION] / 4);
+    u->wake_us = run_now(r) + rng_between(&u->rng, 1, timing_of(r->scenario).election_us / 4);
     run_wake(r, u->wake_us);
 }
 

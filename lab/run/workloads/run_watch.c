@@ -10,6 +10,7 @@
 
 #include "lab/run/workloads/run_watcher.h"
 #include "lab/run/workloads/workload.h"
+#include "lab/scenario/timing.h"
 #include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
@@ -259,7 +260,7 @@ static void run_stream_turn(struct workload *all, uint32_t index)
     struct run *r = all->run;
     struct run_stream *s = &((struct watch_streams *) all)->at[index];
     bool drains = r->phase == PHASE_DRAIN;
-    s->wake_us = run_now(r) + rng_between(&s->rng, 1, r->scenario->options[OPTION_ELECTION] / 2);
+    s->wake_us = run_now(r) + rng_between(&s->rng, 1, timing_of(r->scenario).election_us / 2);
     if (s->node == 0 || (drains && !run_is_well(r, s->node))) {
         move(r, s);
     } else if (drains) {

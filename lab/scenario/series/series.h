@@ -4,6 +4,9 @@
  * These are the points of a series. All lists advance together, and the first one is the axis.
  * FILE@5 names the point at which the axis has the value 5. Braces in a comment or in the name of a
  * site are not a list. The line `axis NAME` names the axis.
+ *
+ * Any script's name may end in a `timing` line, as in "FILE@5+timing election 500ms", which is then
+ * added to its text. The commands that repeat a comparison with a baseline need that.
  */
 #ifndef SYNOD_LAB_SCENARIO_SERIES_SERIES_H
 #define SYNOD_LAB_SCENARIO_SERIES_SERIES_H
@@ -17,6 +20,9 @@ struct series {
     struct scenario *points;
     uint32_t count;
 };
+
+/* Returns the end of a script's name from "+timing" on, which may be empty. */
+const char *series_timing(const char *word);
 
 /* Returns FILE of FILE@VALUE, or the whole word if a file has that name. The caller frees it. */
 char *series_file(const char *word);
