@@ -12,8 +12,9 @@
  * purpose, so it must also be four times as slow as its peers have known it.
  *
  * A large value may delay the heartbeats to a member, which then looks cut off from whoever leads.
- * So a leader that was better connected than its predecessor is patient with members that it still
- * hears: for sixteen election timeouts, which begin again whenever all hear it despite a backlog.
+ * So a leader is patient with a member that its predecessor missed, if it still hears that member:
+ * for sixteen election timeouts, which begin again whenever the member hears it despite a backlog.
+ * The patience ends when the member has caught up, because no value is on its way then.
  *
  * The module only judges. leadership.c says who could take over, and carries out the verdict.
  */
@@ -30,8 +31,7 @@ struct leader_review {
     struct link_report own; /* what this node reports about itself */
     uint64_t busy_us;       /* how long the event loop has worked in this round of gossip */
     uint64_t commit;        /* the commit index in the previous round */
-    uint64_t patient_us;    /* Until then, a member that is heard does not count as cut off. */
-    uint64_t steady_us[NODES_MAX]; /* by peer.slot: for how long it has been a prompt neighbor */
+    uint64_t awaited[NODES_MAX]; /* by peer.slot: patience ends once it has applied this index */
 
     /* The evidence against this leader. Each time grows in a round in which its condition holds,
      * and shrinks in any other. */
