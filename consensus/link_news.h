@@ -13,10 +13,10 @@
 /* Replaces the news about the link to this node. A node that is not a voter is ignored. */
 void consensus_link_news(struct consensus *c, uint32_t node, struct flow_news news);
 
-/* These return a bitmap by rank of the peers from which, or at which, a part of a message has
- * arrived within this time. */
+/* Returns a bitmap by rank of the peers from which a part of a message has come in this time. */
 uint64_t engine_arriving(const struct engine *e, uint64_t within_us);
-uint64_t engine_leaving(const struct engine *e, uint64_t within_us);
+/* Returns a bitmap by rank of the peers to or from which a large message is under way. */
+uint64_t engine_carrying(const struct engine *e);
 
 /* Whether one of these peers, a bitmap by rank, may still deliver a payload that has been awaited
  * since this time. */

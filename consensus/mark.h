@@ -174,6 +174,13 @@
     /* The connections to a peer are open, but have carried nothing for too long. */               \
     X(MEMBER_PROBE, "member_probe", MARK_ANY)                                                      \
     X(MEMBER_REDIAL, "member_redial", MARK_ANY)                                                    \
+    /* While bytes arrive, a redial, a new sender of a snapshot or an engine's timeout waits. */   \
+    X(MEMBER_BACKOFF_HELD, "member_backoff_held", MARK_ANY)                                        \
+    X(SNAPSHOT_AWAITS_CHUNK, "snapshot_awaits_chunk", MARK_ANY)                                    \
+    X(PAYLOAD_AWAITED, "payload_awaited", MARK_BOTH_PAXOS)                                         \
+    /* A slow node stays with its proxy, which takes a large value from that node's accept. */     \
+    X(PAXOS_KEEPS_PROXY, "paxos_keeps_proxy", MARK_PAXOS)                                          \
+    X(PAXOS_ACCEPT_SALVAGED, "paxos_accept_salvaged", MARK_PAXOS)                                  \
     /* A gap is left alone, because its chosen value is arriving. */                               \
     X(PAXOS_AWAITS_VALUE, "paxos_awaits_value", MARK_PAXOS)                                        \
     /* A leader that has just been preferred for its links does not give way again yet. */         \

@@ -287,6 +287,8 @@ int replica_receive(struct replica *r, const struct message *m, const struct env
         ctx->fatal = err;
     } else if (err != OK) {
         mailbox_drop(&r->mailbox, m, "refused by the engine");
+    } else {
+        forward_queue_salvage(&r->forwards, peer, m);
     }
     return ctx->fatal;
 }

@@ -17,6 +17,7 @@
 
 #define SECOND UINT64_C(1000000)
 #define THIN "at 9s link 3<->all rate 20000\n"
+#define THIN_LEADER "at 9s link 1<->all rate 20000\n"
 #define ALL_THIN "at 9s link all<->all rate 20000\n"
 #define AWAY "at 3s crash 3 for 7s\n"
 #define TRIMS "option trim-keep 1\n"
@@ -30,6 +31,7 @@ struct transfer {
     const char *lines;
     uint32_t node;                    /* where the client puts; 0: at node 1 */
     uint32_t pieces;                  /* how many values share the bytes; 0: one */
+    uint32_t until_s;                 /* The run goes on at least until this time. */
     bool early;                       /* The client puts after 5 s, instead of at BEGIN_S. */
     void (*disturb)(struct sim *sim); /* It runs after each STEP_US from BEGIN_S on, or is NULL. */
 };
@@ -109,6 +111,7 @@ static struct outcome simulate(const char *engine, struct transfer t)
         }
     }
     o.took_s = at_us / SECOND - BEGIN_S;
+    sim_run_until(sim, u64_max(at_us, t.until_s * SECOND));
     sim_free(sim);
     scenario_release(&s);
     assert_string_equal(o.result.text, "");
@@ -140,15 +143,39 @@ TEST(test_slow_links_value_reaches_a_follower_at_the_speed_of_its_link)
     }
 }
 
-/* A forwarded value has to come back. In Basic Paxos, a slow node first tries to propose it. */
-TEST(test_slow_links_value_of_a_node_behind_them_arrives)
+/* A forwarded value has to come back, so it crosses twice. That leaves no time for a third copy. */
+TEST(test_slow_links_value_arrives_in_twice_its_time_wherever_they_are)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(ENGINES); i++) {
-        const bool basic = strcmp(ENGINES[i], "paxos") == 0;
-        (void) expect_crossings(ENGINES[i], (struct transfer) {.lines = THIN, .node = 3},
-                                basic ? 3 : 2);
-        (void) expect_crossings(ENGINES[i], (struct transfer) {.lines = ALL_THIN}, basic ? 3 : 1);
+    static const struct transfer cases[] = {
+        {.lines = THIN, .node = 1},
+        {.lines = THIN, .node = 3},
+        {.lines = THIN "nodes 5", .node = 3},
+        {.lines = THIN_LEADER, .node = 1},
+        {.lines = THIN_LEADER, .node = 2},
+        {.lines = ALL_THIN, .node = 1},
+        {.lines = ALL_THIN, .node = 2},
+        {.lines = ALL_THIN "nodes 5", .node = 3},
+    };
+    for (size_t i = 0; i < 3 * ARRAY_SIZE(cases); i++) {
+        const struct transfer t = cases[i / 3];
+        const uint64_t took_s = simulate(ENGINES[i % 3], t).took_s;
+        if (took_s > 2 * BYTES / RATE + 20) {
+            fail_msg("%s needs %" PRIu64 " s from node %u:\n%s", ENGINES[i % 3], took_s, t.node,
+                     t.lines);
+        }
     }
+}
+
+TEST(test_slow_links_value_of_a_slow_proposer_is_chosen_from_its_accept_or_else_forwarded)
+{
+    struct transfer t = {.lines = THIN, .node = 3, .until_s = 300};
+    struct outcome o = simulate("paxos", t);
+    assert_int_equal(o.result.marks[MARK_PAXOS_ACCEPT_SALVAGED], 1);
+    /* Two nodes propose it to two peers each, and the promise for the lost slot may report it. */
+    assert_in_range(o.result.counts[COUNT_BYTES] / BYTES, 4, 6);
+    t.lines = THIN "at 20s isolate 3 for 10ms";
+    o = expect_crossings("paxos", t, 2);
+    assert_int_equal(o.result.marks[MARK_PAXOS_ACCEPT_SALVAGED], 0);
 }
 
 TEST(test_slow_links_snapshot_stays_with_the_second_sender)
@@ -251,7 +278,13 @@ TEST(test_slow_links_leader_that_a_member_cannot_hear_gives_way)
                                                       "at 9s transfer 2\nat 11s cut 2->3"});
         assert_int_equal(o.leaders, 1);
         assert_true(o.led_us < 3 * SECOND);
-        /* The successor is patient, but not for long. */
+        /* The member has caught up with the successor, so no load can be the second cut's cause. */
+        o = simulate(ENGINES[i], (struct transfer) {.lines = "at 11s cut 1->3 for 3s\n"
+                                                             "at 14s cut 2->3",
+                                                    .until_s = 30});
+        assert_int_equal(o.leaders, 2);
+        assert_in_range(o.led_us, 4 * SECOND, 6 * SECOND);
+        /* A member that still lacks the value may be behind a proxy that forwards in bursts. */
         o = simulate(ENGINES[i],
                      (struct transfer) {.lines = THIN "at 11s cut 1->3 for 3s\nat 14s cut 2->3"});
         assert_int_equal(o.leaders, 2);

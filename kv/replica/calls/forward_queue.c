@@ -84,19 +84,9 @@ static bool commands_are_valid(const struct forward_queue *q, const struct value
     return true;
 }
 
-void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
-                           const struct message *m)
+static void add(struct forward_queue *q, uint32_t from, struct forwarded_batch batch)
 {
-    const struct forwarded_batch batch = forwarded_batch_of(m);
     struct value *value = batch.value;
-    if (value == NULL || value->kind != VALUE_COMMANDS) {
-        mailbox_drop(q->mailbox, m, "not one batch");
-        return;
-    }
-    if (!commands_are_valid(q, value, peer)) {
-        mailbox_drop(q->mailbox, m, "commands that are unknown or in the name of another node");
-        return;
-    }
     /* One batch always fits, because its sender may have a higher limit and would retry forever. */
     bool urgent = batch.urgent && value->bytes.size <= URGENT_BYTES_MAX;
     uint64_t max = u64_max(q->ctx->options.call_bytes_max, q->ctx->pools.forwards);
@@ -105,19 +95,51 @@ void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
         context_mark_planned(q->ctx, MARK_MEMORY_FORWARD_REFUSED);
     }
     if (!leading(q->ctx) || q->count >= (urgent ? 2 : 1) * FORWARDS_MAX || full) {
-        reject(q, m->from, batch.id);
+        reject(q, from, batch.id);
         return;
     }
     struct forward *f = xcalloc(1, sizeof *f);
     f->value = value_ref(value);
     f->id = batch.id;
-    f->from = m->from;
+    f->from = from;
     f->timer.kind = TIMER_FORWARD;
     timer_set(&q->ctx->wheel, &f->timer,
               q->ctx->now_us + FORWARD_TIMEOUTS * q->ctx->options.consensus.election_us);
     list_push_back(&q->lists[urgent], &f->node);
     q->count++;
     q->bytes += value->bytes.size;
+}
+
+void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
+                           const struct message *m)
+{
+    const struct forwarded_batch batch = forwarded_batch_of(m);
+    if (batch.value == NULL || batch.value->kind != VALUE_COMMANDS) {
+        mailbox_drop(q->mailbox, m, "not one batch");
+    } else if (!commands_are_valid(q, batch.value, peer)) {
+        mailbox_drop(q->mailbox, m, "commands that are unknown or in the name of another node");
+    } else {
+        add(q, peer->id, batch);
+    }
+}
+
+void forward_queue_salvage(struct forward_queue *q, const struct peer *peer,
+                           const struct message *m)
+{
+    const struct context *ctx = q->ctx;
+    if (m->type != MSG_PAXOS_ACCEPT || peer->proposer != ctx->self) {
+        return;
+    }
+    for (const struct entry *e = m->entries; e < m->entries + m->entries_count; e++) {
+        const struct slot *slot = log_slot(ctx->log, e->index);
+        const bool closed_meanwhile = m->commit < e->index && e->index <= log_commit(ctx->log);
+        if (closed_meanwhile && accept_stands_for_forward(ctx, e->value) &&
+            (slot == NULL || !value_same(slot->value, e->value)) &&
+            commands_are_valid(q, e->value, peer)) {
+            context_mark(ctx, MARK_PAXOS_ACCEPT_SALVAGED);
+            add(q, peer->id, (struct forwarded_batch) {.value = e->value});
+        }
+    }
 }
 
 bool forward_queue_propose(struct forward_queue *q, bool urgent)

@@ -9,6 +9,11 @@
  * FORWARD_TIMEOUTS election timeouts, and the origin sends it again if it is still wanted. A
  * leaderless engine would keep a value until it is chosen, so this queue remembers what it has
  * given to such an engine, and withdraws it when it expires or is applied.
+ *
+ * A node of Basic Paxos finds out that it is slow while its accept is still on the link, and the
+ * others then close that slot without it. A forward would have to wait behind the accept. So a
+ * large batch is not sent again, and the proxy takes it from the accept. If that fails, the
+ * origin's probe finds the loss.
  */
 #ifndef SYNOD_KV_REPLICA_CALLS_FORWARD_QUEUE_H
 #define SYNOD_KV_REPLICA_CALLS_FORWARD_QUEUE_H
@@ -29,11 +34,23 @@ struct forward_queue {
     uint64_t bytes;       /* the size of the batches that are not proposed yet */
 };
 
+/* A smaller batch needs at most 3 s at 20 kB/s, so it is simply forwarded. */
+static inline bool accept_stands_for_forward(const struct context *ctx, const struct value *value)
+{
+    return !engine_has_leader(ctx->engine) && value->kind == VALUE_COMMANDS &&
+           value->bytes.size > URGENT_BYTES_MAX;
+}
+
 void forward_queue_init(struct forward_queue *q);
 void forward_queue_release(struct forward_queue *q);
 
 /* Validates a MSG_REPLICA_FORWARD, and queues or rejects its batch. */
 void forward_queue_receive(struct forward_queue *q, const struct peer *peer,
+                           const struct message *m);
+
+/* Sees each message that the engine has taken. If the peer forwards to this node, queues the large
+ * batches of an accept that have lost their slots on the way. */
+void forward_queue_salvage(struct forward_queue *q, const struct peer *peer,
                            const struct message *m);
 
 /* Proposes or rejects the oldest batch of this urgency. Returns false if there is none, or if the

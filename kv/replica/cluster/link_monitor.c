@@ -59,6 +59,8 @@ void link_monitor_tick(struct link_monitor *m)
         if (!is_stalled(m, peer)) {
             if (m->meter->links[peer->slot].report.carrying == 0) {
                 stall->backoff_us -= u64_min(stall->backoff_us, ctx->round_us);
+            } else if (stall->backoff_us > 0) {
+                context_mark(ctx, MARK_MEMBER_BACKOFF_HELD);
             }
             stall_end(stall);
         } else if (stall->answered && stall->waited_us > timeout_us && m->redial == 0) {

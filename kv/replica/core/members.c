@@ -307,7 +307,7 @@ uint32_t members_proposer_heard(const struct members *ms)
     const struct peer *best = NULL;
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct peer *peer = &ms->peers[i];
-        if (!peer->proposes || epoch_configuration(peer->epoch) != ctx->configuration ||
+        if (peer->proposer != peer->id || epoch_configuration(peer->epoch) != ctx->configuration ||
             !members_present(ms, peer)) {
             continue;
         }

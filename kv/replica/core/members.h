@@ -51,7 +51,7 @@ struct peer {
     uint8_t disk_flaws;
     bool disk_short; /* Its disk has less than its reserve left. */
     bool stopping;
-    bool proposes; /* it takes the commands of other nodes */
+    uint64_t proposer; /* the node that gets its commands, which may be itself, or 0 */
     uint64_t epoch;
 
     /* What the link meter has found in the last round of gossip. */
