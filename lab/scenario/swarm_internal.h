@@ -53,6 +53,7 @@ enum swarm_domain {
     DOMAIN_LONG_LEAD,
     DOMAIN_SLOW_ELECTION,
     DOMAIN_BLACKHOLE,
+    DOMAIN_THIN_LINKS,
 };
 
 struct swarm {
@@ -135,6 +136,9 @@ void swarm_slow_election(struct swarm *w);
 void swarm_long_lead(struct swarm *w);
 /* What stays broken outside of the core: the last steps. */
 void swarm_end_liveness(struct swarm *w);
+
+/* Draws a whole scenario, in place of all the other domains. */
+void swarm_thin_links(struct swarm *w);
 
 /* Latent damage on several nodes, if no disk is lost otherwise. */
 void swarm_rot(struct swarm *w);
