@@ -96,6 +96,8 @@
     /* A promise needs no write; a restarted acceptor refuses a ballot of its reserved block. */   \
     X(PAXOS_PROMISE_RESERVED, "paxos_promise_reserved", MARK_PAXOS)                                \
     X(PAXOS_BLOCK_REFUSES, "paxos_block_refuses", MARK_PAXOS)                                      \
+    /* A proposer leaves phase 1, because its own acceptor has promised a higher ballot. */        \
+    X(PAXOS_OUTBID, "paxos_outbid", MARK_PAXOS)                                                    \
     /* Multi-Paxos. */                                                                             \
     X(MULTIPAXOS_MAY_NOT_STAND, "multipaxos_may_not_stand", MARK_MULTIPAXOS)                       \
     X(MULTIPAXOS_PREPREPARE_REFUSED, "multipaxos_preprepare_refused", MARK_MULTIPAXOS)             \

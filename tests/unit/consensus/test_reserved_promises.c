@@ -231,3 +231,27 @@ TEST(test_reserved_promises_leave_a_lone_voter_its_reads_while_the_disk_hangs)
     assert_ok(ask_read(1));
     assert_int_equal(e.read.index, 1);
 }
+
+/* Returns whether node 1 begins phase 2 in slot 1, after it has seen this prepare of node 2. */
+static bool proposes_after_prepare(bool reserves, uint64_t round, uint64_t slot)
+{
+    make("paxos", 3);
+    e.format = FORMAT_NEWEST;
+    e.reserves = reserves;
+    e.options.quorum_connected = false;
+    begin();
+    assert_ok(propose(1));
+    const uint64_t own = sent(PAXOS_PREPARE, 2)->epoch;
+    prepare(round, slot);
+    hear(3, PAXOS_PROMISE, .epoch = own, .pos.index = 1, .last = 1);
+    return sent(PAXOS_ACCEPT, 3) != NULL;
+}
+
+TEST(test_reserved_promise_to_a_higher_ballot_ends_the_own_phase_1)
+{
+    assert_false(proposes_after_prepare(true, 5, 1));
+    assert_int_equal(status().displaced, 1);
+    assert_true(proposes_after_prepare(true, 0, 1));
+    assert_true(proposes_after_prepare(true, 5, 2));
+    assert_true(proposes_after_prepare(false, 5, 1));
+}
