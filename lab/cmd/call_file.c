@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/text/json.h"
 #include "lab/scenario/site.h"
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 
 static const char *const OPS[] = {
 #define X(name, word) [SCENARIO_OP_##name] = (word),

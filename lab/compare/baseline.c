@@ -17,7 +17,7 @@
 #include "lab/compare/situation.h"
 #include "lab/real/process.h"
 #include "lab/scenario/scenario_hint.h"
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 
 #define SAMPLE_MAX 1e15
 

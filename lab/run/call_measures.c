@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "lab/run/measure.h"
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 #include "lab/support/stats.h"
 
 /* Failed calls also count for this many election timeouts after a fault. */

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "lab/scenario/scenario_field.h"
 #include "lab/scenario/scenario_hint.h"
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 
 enum { START_ELECTIONS = 4 };
 

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 
 enum {
@@ -91,7 +92,8 @@ static void retime(const struct link *link, uint64_t old_rate, uint64_t *at_us, 
     }
 }
 
-void link_limit(struct link *link, uint64_t card_share, uint64_t now_us)
+/* Sends the bytes that have not left yet at the rate that this share of the card allows. */
+static void link_limit(struct link *link, uint64_t card_share, uint64_t now_us)
 {
     const uint64_t old_rate = rate_of(link);
     link->card_share = card_share;
@@ -202,4 +204,45 @@ uint64_t link_break(struct link *link, uint64_t kept_us, uint64_t now_us)
     }
     link->reset_us = 0;
     return count;
+}
+
+static uint64_t fair_share(const struct scenario *s, const struct link *links,
+                           const struct link *sending, uint64_t now_us)
+{
+    uint64_t share = 0;
+    for (;;) { /* Each round raises the share by what the slower links leave unused. */
+        uint64_t spare = s->card_rate;
+        uint32_t limited = 0;
+        for (const struct link *link = links + 1; link <= links + s->nodes; link++) {
+            const bool busy = link == sending || link->lanes[LANE_BULK].free_us > now_us;
+            if (busy && link->state.rate <= share) {
+                spare -= link->state.rate;
+            } else if (busy) {
+                limited++;
+            }
+        }
+        if (limited == 0) {
+            return s->card_rate;
+        }
+        if (spare / limited == share) {
+            return u64_max(share, 1);
+        }
+        share = spare / limited;
+    }
+}
+
+uint64_t card_divide(const struct scenario *s, struct link *links, const struct link *sending,
+                     uint64_t now_us)
+{
+    ASSERT(s->card_rate > 0);
+    const uint64_t share = fair_share(s, links, sending, now_us);
+    uint64_t next_us = UINT64_MAX;
+    for (struct link *link = links + 1; link <= links + s->nodes; link++) {
+        const bool was_busy = link->lanes[LANE_BULK].free_us > now_us;
+        link_limit(link, share, now_us);
+        if (was_busy) {
+            next_us = u64_min(next_us, link->lanes[LANE_BULK].free_us);
+        }
+    }
+    return next_us;
 }

@@ -7,6 +7,9 @@
  * share the link's bandwidth and the buffer of its slowest router. So an urgent message waits for
  * the bulk data in that buffer, and then goes ahead of the rest, even in the middle of a message.
  *
+ * A node's links may share a network card. Those that have data get equal shares, and a slower link
+ * leaves its rest to the others (max-min fairness). A datagram keeps its planned time of arrival.
+ *
  * This file knows no events, no nodes and no faults. sim_network.c adds those.
  */
 #ifndef SYNOD_LAB_SIM_SIM_LINK_H
@@ -65,9 +68,11 @@ void link_release(struct link *link);
 /* Changes the state. What has not left yet is sent at the new rate. */
 void link_change(struct link *link, const struct link_state *state, uint64_t now_us);
 
-/* Sets the link's share of its sender's card. The bytes that have not left yet are sent at the new
- * rate, except that a datagram keeps its time of arrival. */
-void link_limit(struct link *link, uint64_t card_share, uint64_t now_us);
+/* Divides the card of the scenario among one node's links, which are indexed by their receivers.
+ * `sending` is a link that is about to get a message, or NULL. Returns when the next link runs out
+ * of data, which changes the shares, or UINT64_MAX if all are idle. */
+uint64_t card_divide(const struct scenario *s, struct link *links, const struct link *sending,
+                     uint64_t now_us);
 
 /* Returns how many bytes of one lane the sender still has to keep. */
 uint64_t link_backlog(const struct link *link, enum message_lane which, uint64_t now_us);

@@ -9,7 +9,6 @@
 #include "lab/check/waste.h"
 #include "lab/run/core/availability.h"
 #include "lab/run/measure.h"
-#include "lab/sim/sim_card.h"
 #include "lab/sim/sim_internal.h"
 #include "lab/sim/sim_link.h"
 #include "lab/support/entries.h"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 
 enum { STRETCH_MAX = 20 }; /* Progress makes a phase at most this many times as long. */
 

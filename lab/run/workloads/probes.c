@@ -22,7 +22,7 @@
 #include "lab/run/core/availability.h"
 #include "lab/run/core/run_ledger.h"
 #include "lab/run/workloads/workload.h"
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 #include "lab/support/ask.h"
 
 enum { LATENCIES = 4, TIMEOUT_ELECTIONS = 10, INTERVAL_MIN_US = 2000 };
@@ -153,7 +153,8 @@ static void send_probe(struct probes *p, uint32_t node)
         .tag = TAG_TXN,
         .request = buf_bytes(&r->request),
         .caller = run_root(r),
-        .timeout_us = u64_max(r->scenario->timeout_us, TIMEOUT_ELECTIONS * timing_of(r->scenario).wait_us),
+        .timeout_us =
+            u64_max(r->scenario->timeout_us, TIMEOUT_ELECTIONS * timing_of(r->scenario).wait_us),
     };
     r->world->ops->call(r->world, &call);
 }

@@ -14,7 +14,7 @@
 #include "base/assert.h"
 #include "base/version.h"
 #include "lab/run/workloads/workload.h"
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 
 enum {
     TIMEOUT_ELECTIONS = 4,

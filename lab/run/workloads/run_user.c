@@ -9,7 +9,7 @@
 #include "kv/state/session/session.h"
 #include "lab/run/core/run_ledger.h"
 #include "lab/run/workloads/workload.h"
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 #include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

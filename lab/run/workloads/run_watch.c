@@ -10,7 +10,7 @@
 
 #include "lab/run/workloads/run_watcher.h"
 #include "lab/run/workloads/workload.h"
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 #include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"

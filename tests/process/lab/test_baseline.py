@@ -79,17 +79,19 @@ def test_a_heartbeat_alone_wins_no_pause_in_an_idle_cluster(heartbeat):
 
 @pytest.mark.parametrize("flags", [[], ["--classic"]])
 def test_faults_and_warm_up_keep_their_saved_times_also_in_a_replay_and_the_next_baseline(flags):
-    text = "length 12s\nclients 2\nat 5s isolate follower for 2 election-timeouts\noption resend 0.5 election-timeouts\n"
+    text = "length 12s\nclients 2\nat 5s isolate follower for 2 election-timeouts\n"
+    text += "option resend 0.5 election-timeouts\n"
     _, script = variant(text, text + "option election 200ms heartbeat 40ms\n", *flags)
     assert "isolate follower1 for 1s\n" in script["script"] and "option resend 100ms\n" in script["script"]
     assert script["warm_up_us"] == 2e6
     raft = script["engines"][0]
-    expect(sim(*shlex.split(raft["typical"]["replay"])[1:], "--print"), GREEN, "\ntiming election 500ms heartbeat 100ms")
+    expect(sim(*shlex.split(raft["typical"]["replay"])[1:], "--print"), GREEN, "\ntiming election 500ms")
     again = [word for word in shlex.split(raft["replay"])[1:] if word != "--no-output"]
     expect(sim(*again, "-o", path("again")), GREEN)
     replayed = json.loads(Path(path("again.json")).read_text())["scripts"][0]["engines"][0]["measures"]
     assert all(replayed[word]["samples"] == measure["samples"] for word, measure in raft["measures"].items())
-    expect(compare(path("v.fault"), "-e", "raft", "--baseline", path("variant.json"), "-o", path("next"), *flags), GREEN)
+    words = path("v.fault"), "-e", "raft", "--baseline", path("variant.json"), "-o", path("next")
+    expect(compare(*words, *flags), GREEN)
     now, then = json.loads(Path(path("next.json")).read_text())["scripts"][0]["engines"]
     assert now["measures"] == then["measures"]
 

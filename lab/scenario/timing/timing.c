@@ -1,7 +1,7 @@
 /*
  * timing.c - see timing.h.
  */
-#include "lab/scenario/timing.h"
+#include "lab/scenario/timing/timing.h"
 
 #include "base/mem.h"
 #include "lab/scenario/scenario_step.h"

@@ -1,11 +1,11 @@
 /*
  * timing.h - the times from which the harness derives its faults, load, probes and measures.
  *
- * They follow the nodes' options, unless the script has a `timing` line. That line lets two settings
- * be measured alike. A check of the nodes' own deadlines reads the options instead.
+ * They follow the nodes' options, unless the script has a `timing` line. That line lets two
+ * settings be measured alike. A check of the nodes' own deadlines reads the options instead.
  */
-#ifndef SYNOD_LAB_SCENARIO_TIMING_H
-#define SYNOD_LAB_SCENARIO_TIMING_H
+#ifndef SYNOD_LAB_SCENARIO_TIMING_TIMING_H
+#define SYNOD_LAB_SCENARIO_TIMING_TIMING_H
 
 #include "lab/scenario/scenario.h"
 
