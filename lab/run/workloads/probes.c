@@ -257,8 +257,7 @@ struct workload *probes_new(struct run *r)
     p->measure = s->probes == SWITCH_ON;
     uint64_t warm_up_us = scenario_warm_up_min_us(s);
     p->from_us = warm_up_us - u64_min(warm_up_us, timing_of(r->scenario).wait_us);
-    p->interval_us =
-        u64_min(timing_of(s).heartbeat_us, limit_us != 0 ? limit_us / 2 : UINT64_MAX);
+    p->interval_us = u64_min(timing_of(s).heartbeat_us, limit_us != 0 ? limit_us / 2 : UINT64_MAX);
     p->interval_us = u64_max(p->interval_us, INTERVAL_MIN_US);
     p->node = 1;
     rest(p, scenario_workload_us(s), false);
