@@ -260,6 +260,12 @@
     /* the heaviest client loses a waiting call; it loses a connection */                          \
     X(MEMORY_CALL_REFUSED, "memory_call_refused", MARK_ANY)                                        \
     X(MEMORY_CLIENT_CLOSED, "memory_client_closed", MARK_ANY)                                      \
+    /* A write waits for the memory of its result; further writes stay at the client. */           \
+    X(MEMORY_RESULT_WAITS, "memory_result_waits", MARK_ANY)                                        \
+    X(MEMORY_WINDOW_WITHHELD, "memory_window_withheld", MARK_ANY)                                  \
+    /* A client that reads nothing is closed; a put would make its lease too large to expire. */   \
+    X(MEMORY_READER_CLOSED, "memory_reader_closed", MARK_ANY)                                      \
+    X(MEMORY_LEASE_FULL, "memory_lease_full", MARK_ANY)                                            \
     /* A RangeStream that cannot begin ends with Unimplemented. */                                 \
     X(STREAM_FALLS_BACK, "stream_falls_back", MARK_ANY)                                            \
     /* two states don't fit: the old one is deleted; it only leaves memory; it comes back */       \

@@ -4,6 +4,12 @@
 #include "kv/admission/budget.h"
 
 #include "base/assert.h"
+#include "base/mem.h"
+
+enum {
+    AMPLE_BYTES = 256 << 20, /* the default total */
+    FEW_CONNECTIONS = 16,
+};
 
 struct budget budget_plan(size_t total)
 {
@@ -20,4 +26,11 @@ struct budget budget_plan(size_t total)
     const size_t planned = b.partial + b.turns + b.waiting + b.answers + b.output;
     ASSERT(planned <= total);
     return b;
+}
+
+uint32_t budget_window(const struct budget *b, uint32_t window, uint64_t connections)
+{
+    const uint64_t total =
+        b->total * FEW_CONNECTIONS / u64_min(u64_max(connections, 1), FEW_CONNECTIONS);
+    return (uint32_t) (window * u64_min(total, AMPLE_BYTES) / AMPLE_BYTES);
 }

@@ -5,6 +5,7 @@
 #define SYNOD_KV_ADMISSION_BUDGET_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 struct budget {
     size_t total; /* if the connections cost more, the heaviest client loses one */
@@ -17,8 +18,8 @@ struct budget {
     size_t answers; /* encoded answers; once the connections cost this much, most are streamed */
     size_t output;  /* the output buffers of connections with streams */
 
-    /* Writes that wait for their results' memory borrow from those pools. Their connections are
-     * paused at a quarter of this size, and only beyond it is such a write refused. */
+    /* Writes that wait for their results' memory borrow from those pools. From a quarter of this
+     * size, further ones stay at their clients, and only beyond it is such a write refused. */
     size_t held;
 
     /* The replica keeps these three pools beside the total. */
@@ -28,5 +29,10 @@ struct budget {
 };
 
 struct budget budget_plan(size_t total);
+
+/* Returns how much of the usual flow control window a new connection gets, if the node then has
+ * this many. A client may fill its window at any time, and all of that has to be read to reach the
+ * WINDOW_UPDATEs behind it. So the windows shrink with the total, but less for the first few. */
+uint32_t budget_window(const struct budget *b, uint32_t window, uint64_t connections);
 
 #endif

@@ -6,32 +6,37 @@
 #include "base/mem.h"
 
 enum {
+    /* The pool is half of budget.writes, and the other half is its overdraft. */
+    OVERDRAFT = 2,
     FREE_SHARE = 4,
+    OVERDRAFT_SHARE = 16,
     /* A write reserves at most one part in this many of the pool, so it never blocks all others. A
      * result that outgrows this part is large enough for result_queue.h to limit it. */
     WRITE_SHARE = 8,
-    OVERDRAFT = 2, /* times the pool */
-    OVERDRAFT_SHARE = 16,
     SMALL_BYTES = 8 * 1024,
     CALL_BYTES = 1024, /* what a held write takes beside its request */
     CROWDED_BYTES = 16 * 1024,
-    STALLED_S = 30, /* Buffers hide the progress of a slow reader for many seconds. */
 };
+
+static size_t pool(const struct result_gate *g)
+{
+    return g->budget->writes / OVERDRAFT;
+}
 
 static bool is_full(const struct result_gate *g)
 {
-    return g->reserved >= g->budget->writes;
+    return g->reserved >= pool(g);
 }
 
 static bool has_share(const struct result_gate *g, struct result_account *account)
 {
-    const size_t free = is_full(g) ? 0 : g->budget->writes - g->reserved;
+    const size_t free = is_full(g) ? 0 : pool(g) - g->reserved;
     return account->reserved <= free / FREE_SHARE && !g->backed_up(account);
 }
 
 static size_t reservation(const struct result_gate *g, const struct result_ticket *t)
 {
-    return u64_min(t->result_bytes, g->budget->writes / WRITE_SHARE);
+    return u64_min(t->result_bytes, pool(g) / WRITE_SHARE);
 }
 
 /* The write's own size counts, so large results leave the end of the overdraft to small ones. */
@@ -41,17 +46,22 @@ static bool may_overdraw(const struct result_gate *g, const struct result_ticket
         return false;
     }
     const size_t own = t->account->reserved + reservation(g, t);
-    return g->reserved + OVERDRAFT_SHARE * own <= OVERDRAFT * g->budget->writes &&
-           !g->backed_up(t->account);
+    return g->reserved + OVERDRAFT_SHARE * own <= g->budget->writes && !g->backed_up(t->account);
 }
 
-void result_gate_reserve(struct result_gate *g, struct result_ticket *t)
+/* Holding a write would cost more memory than its result. */
+static bool is_cheaper_to_pass(const struct result_gate *g, const struct result_ticket *t)
 {
-    if (t->reserved == 0) {
-        t->reserved = reservation(g, t);
-        t->account->reserved += t->reserved;
-        g->reserved += t->reserved;
-    }
+    return t->result_bytes <= t->request_bytes && t->account->stalled_s == 0 &&
+           g->reserved < pool(g) + pool(g) / 2;
+}
+
+static void reserve(struct result_gate *g, struct result_ticket *t)
+{
+    t->reserved = reservation(g, t);
+    t->account->reserved += t->reserved;
+    g->reserved += t->reserved;
+    g->count++;
 }
 
 static void unhold(struct result_gate *g, struct result_ticket *t, uint64_t cost)
@@ -70,16 +80,11 @@ bool result_gate_enter(struct result_gate *g, struct result_account *account,
 {
     ASSERT(t->account == NULL);
     t->account = account;
-    const bool large_request = t->result_bytes / 2 <= t->request_bytes;
-    if (large_request && account->stalled_s == 0 && g->reserved < OVERDRAFT * g->budget->writes) {
-        g->count++;
-        return true;
-    }
     const bool first =
         list_empty(&account->held) && !round_robin_waits(&g->share->root, FAIR_RESULT);
-    if ((first && !is_full(g) && has_share(g, account)) || may_overdraw(g, t)) {
-        result_gate_reserve(g, t);
-        g->count++;
+    if ((first && !is_full(g) && has_share(g, account)) || may_overdraw(g, t) ||
+        is_cheaper_to_pass(g, t)) {
+        reserve(g, t);
         return true;
     }
     list_push_back(&account->held, &t->node);
@@ -119,8 +124,7 @@ static struct result_ticket *oldest(const struct result_account *account)
 static struct result_ticket *release(struct result_gate *g, struct result_ticket *t, uint64_t cost)
 {
     unhold(g, t, cost);
-    result_gate_reserve(g, t);
-    g->count++;
+    reserve(g, t);
     return t;
 }
 
@@ -150,18 +154,19 @@ bool result_gate_due(const struct result_gate *g)
     return round_robin_waits(&g->share->root, FAIR_RESULT) && !is_full(g);
 }
 
-bool result_gate_congested(const struct result_gate *g)
+static bool is_congested(const struct result_gate *g)
 {
     return g->held_bytes > g->budget->held / 4;
 }
 
 bool result_gate_crowded(const struct result_gate *g, const struct result_account *account)
 {
-    return account->held_bytes > CROWDED_BYTES && result_gate_congested(g);
+    return account->held_bytes > CROWDED_BYTES && is_congested(g);
 }
 
 bool result_gate_evicts(const struct result_gate *g, const struct result_account *account)
 {
-    const bool scarce = g->reserved > g->budget->writes / 4 * 3;
-    return account->stalled_s >= STALLED_S && scarce && account->reserved > 0;
+    const bool blocks_results = account->reserved > 0 && g->reserved > pool(g) / 4 * 3;
+    return account->stalled_s >= g->stalled_s_max &&
+           (blocks_results || result_gate_crowded(g, account));
 }

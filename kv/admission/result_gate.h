@@ -4,16 +4,14 @@
  * The result of an applied write cannot be refused. So such a write reserves what its result may
  * take before it is proposed, and keeps that until its call ends. Otherwise it is held here.
  *
- * A connection may reserve a quarter of what is free in budget.writes, as in api_memory.c. So one
+ * A connection may reserve a quarter of what is free in the pool, as in api_memory.c. So one
  * that reads slowly or not at all holds up its own writes, and leaves room for others. If the pool
  * is full, the connections take turns (round_robin.h), and those that have stopped reading are
  * closed. Slow readers can keep the pool full for long. So a connection that has reserved little
  * may overdraw the pool, and for a small result even while others wait for their turns.
  *
- * Held requests take memory, too. So a connection with many is not read, or gets no more window if
- * its responses wait for a WINDOW_UPDATE. Holding a write whose request is about as large as its
- * result would save nothing, and the limits on requests bound such writes in the log. So they
- * reserve only when their responses wait, and may overdraw the pool.
+ * Held requests take memory, too. So a connection with many is crowded, and its further writes of
+ * that kind have to stay at the client. A request that is larger than its result may also overdraw.
  */
 #ifndef SYNOD_KV_ADMISSION_RESULT_GATE_H
 #define SYNOD_KV_ADMISSION_RESULT_GATE_H
@@ -39,12 +37,13 @@ struct result_ticket {
     size_t reserved;
 };
 
-/* The owner sets the first three fields, and zeroes the others. */
+/* The owner sets the first four fields, and zeroes the others. */
 struct result_gate {
     const struct budget *budget;
     struct fair_share *share;
     /* Whether so many finished responses wait in the connection that it should get no more. */
     bool (*backed_up)(struct result_account *account);
+    uint32_t stalled_s_max;
 
     size_t held_bytes;
     size_t reserved;
@@ -54,9 +53,6 @@ struct result_gate {
 /* Returns true if the write passes, and false if it is held. */
 bool result_gate_enter(struct result_gate *g, struct result_account *account,
                        struct result_ticket *t);
-
-/* Reserves the memory of a write that has passed, unless it has done so. Its response now waits. */
-void result_gate_reserve(struct result_gate *g, struct result_ticket *t);
 
 /* The call of a ticket with an account has ended. */
 void result_gate_leave(struct result_gate *g, struct result_ticket *t);
@@ -70,10 +66,7 @@ void result_gate_offer(struct result_gate *g, struct result_account *account);
 struct result_ticket *result_gate_next(struct result_gate *g);
 bool result_gate_due(const struct result_gate *g);
 
-/* Whether so many writes are held that all connections should be read in small steps. */
-bool result_gate_congested(const struct result_gate *g);
-
-/* Whether further requests of the connection should stay at the client. */
+/* Whether further writes of the connection should stay at the client. */
 bool result_gate_crowded(const struct result_gate *g, const struct result_account *account);
 
 /* Whether the connection has stopped reading, and has to give its memory to others. */

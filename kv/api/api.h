@@ -111,6 +111,7 @@ struct api_options {
     bool without_token_renewal; /* a token expires even while it is in use */
     uint64_t token_ttl_us;      /* 0: the default */
     uint32_t bcrypt_cost;       /* of new password hashes; 0: the default */
+    uint32_t stalled_s; /* how long a client may read nothing while memory is scarce; 0: 30 */
     uint32_t txn_ops_max;
     uint32_t request_bytes_max; /* etcd: 1.5 MiB; a larger write is "too large" */
     size_t response_bytes_max;  /* of one encoded answer */
@@ -175,6 +176,7 @@ struct api_connection {
     struct list flows;         /* of struct api_flow */
     struct api_flow *flow;     /* the one that the connection itself counts for */
     struct gate_entry gate;
+    uint8_t held_tags;         /* a bit for the tag of each kind of write that is being held */
     uint64_t heard_us;         /* when its last bytes came */
     bool abandoned;            /* the client has closed its side long after its last request */
     bool probes_only;          /* it came to the metrics port; the server sets it */

@@ -117,7 +117,7 @@ struct api_call {
     bool serializable;     /* the state of any node may answer the read */
     bool dated;            /* the sequence is a date (kv/state/session/session.h) */
     bool caught_up;        /* api_admit has waited for this node to catch up */
-    struct list_node node; /* linked while a read, a held write, a keep-alive or a password waits */
+    struct list_node node; /* linked while a read, a keep-alive or a password waits for its turn */
     uint64_t timeout_us;   /* the client's timeout, or UINT64_MAX */
     uint64_t deadline_us;  /* the deadline of the request to the replica */
     uint64_t session;      /* the client's session, or 0 */

@@ -126,7 +126,12 @@ static int begin(struct api_connection *c, struct bytes in)
         struct grpc_callbacks callbacks = api_callbacks(c);
         callbacks.on_begin = c->maybe_browser ? begin_unless_page : callbacks.on_begin;
         callbacks.on_begin = c->probes_only ? refuse_call : callbacks.on_begin;
-        err = grpc_new_server(&callbacks, &c->api->options.grpc, &c->grpc);
+        const struct api_share *share = &c->api->share;
+        struct grpc_limits limits = c->api->options.grpc;
+        limits.window_cut =
+            limits.window - budget_window(&share->budget, limits.window,
+                                          share->accounts.root.held[FAIR_CONNECTIONS]);
+        err = grpc_new_server(&callbacks, &limits, &c->grpc);
         if (err != OK) {
             return err;
         }
@@ -159,15 +164,11 @@ int api_connection_feed(struct api_connection *c, struct bytes in)
 
 bool api_connection_full(const struct api_connection *c)
 {
-    return http1_full(&c->http1) || read_gate_closed(&c->api->share.gate, &c->gate) ||
-           api_results_pause(c);
+    return http1_full(&c->http1) || read_gate_closed(&c->api->share.gate, &c->gate);
 }
 
 size_t api_connection_read_size(const struct api_connection *c, size_t size)
 {
-    if (result_gate_congested(&c->api->share.results)) {
-        size = u64_min(size, GRPC_RATION);
-    }
     return read_gate_size(&c->api->share.gate, &c->gate, size);
 }
 

@@ -195,9 +195,6 @@ void api_answer_large_take(struct api_call *call, struct state_result *result)
     if (!call->read) {
         call->timeout_us = UINT64_MAX; /* Its client would repeat a write that the deadline ends. */
     }
-    if (call->share.result.account != NULL) {
-        result_gate_reserve(&call->api->share.results, &call->share.result);
-    }
     api_stream_open(call, &unary_ops);
     ((struct unary *) call->state)->large = api_large_new_take(call, result, result->response);
 }

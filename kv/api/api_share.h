@@ -58,8 +58,7 @@ struct api_share {
     struct fair_queue queue;
     struct read_gate gate;
     struct result_gate results;
-    struct list held;   /* of struct api_call: the writes that `results` holds */
-    uint64_t review_us; /* when to look next for overdue writes and clients that do not read */
+    uint64_t review_us; /* when to look next for clients that do not read */
     bool reviewed;      /* the last review may have left connections for api_results_stalled */
     uint32_t reserved;  /* how many calls use the replica's room for operators */
     uint32_t connections_max;
@@ -111,14 +110,10 @@ MUST_USE int api_write(struct api_call *call, const struct ProtobufCMessage *req
 /* Call this before each output of the connection, which may have room for its held writes now. */
 void api_results_resume(struct api_connection *c);
 
-/* Whether the connection must not be read. Ask again after each output. */
-bool api_results_pause(const struct api_connection *c);
-
 /* The client has read a part of a response. */
 void api_results_progress(struct api_connection *c);
 
-/* Submits the held writes for whose results there is room, and refuses those whose time has run
- * out. It is due at the deadline. */
+/* Submits the held writes for whose results there is room. It is due at the deadline. */
 void api_results_work(struct api *a);
 uint64_t api_results_deadline(const struct api *a);
 

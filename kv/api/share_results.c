@@ -3,9 +3,13 @@
  */
 #include "kv/api/api_internal.h"
 #include "kv/api/api_share.h"
+#include "kv/replica/replica_backlog.h"
 #include "kv/state/footprint.h"
 
-enum { REVIEW_US = 1000 * 1000 };
+enum {
+    REVIEW_US = 1000 * 1000,
+    STALLED_S = 30, /* Buffers hide the progress of a slow reader for many seconds. */
+};
 
 static struct result_account *account_at(struct list_node *node)
 {
@@ -29,8 +33,11 @@ void api_results_init(struct api *a)
 {
     struct api_share *s = &a->share;
     s->results =
-        (struct result_gate) {.budget = &s->budget, .share = &s->accounts, .backed_up = backed_up};
-    list_init(&s->held);
+        (struct result_gate) {.budget = &s->budget,
+                              .share = &s->accounts,
+                              .backed_up = backed_up,
+                              .stalled_s_max =
+                                  a->options.stalled_s != 0 ? a->options.stalled_s : STALLED_S};
 }
 
 int api_write(struct api_call *call, const struct ProtobufCMessage *request)
@@ -44,11 +51,15 @@ int api_write(struct api_call *call, const struct ProtobufCMessage *request)
         result_gate_enter(&a->share.results, &call->share.flow->results, t)) {
         return api_submit(call);
     }
-    list_push_back(&a->share.held, &call->node);
-    /* Some connections cannot be paused. Closing one for its held writes would lose the responses
-     * of its applied writes. */
+    replica_mark(a->replica, MARK_MEMORY_RESULT_WAITS);
+    ASSERT(call->tag < 8);
+    call->connection->held_tags |= 1U << call->tag;
+    /* Flow control cannot stop the headers of further calls. Closing a connection for its held
+     * writes would lose the responses of its applied writes. */
     api_connection_count(call->connection);
-    if (a->share.results.held_bytes > a->share.budget.held || a->bytes > api_bytes_max(a) / 8 * 7) {
+    const bool overflows = a->share.results.held_bytes > a->share.budget.held &&
+                           result_gate_crowded(&a->share.results, t->account);
+    if (overflows || a->bytes > api_bytes_max(a) / 8 * 7) {
         a->share.refused_bytes++;
         fair_count(&call->share.flow->account, FAIR_REFUSED, 1);
         return ERR_TOO_MANY_REQUESTS;
@@ -60,7 +71,6 @@ static void begin(struct result_ticket *t)
 {
     struct api_call *call = container_of(t, struct api_call, share.result);
     struct api *a = call->api;
-    list_remove(&call->node);
     /* A call that has waited for other responses gets a new request timeout. One that has waited
      * for a leader does not. */
     const bool in_time =
@@ -72,34 +82,34 @@ static void begin(struct result_ticket *t)
     }
 }
 
-/* Whether further requests should stay at the client. A renewal must always get through. */
-static bool is_crowded(const struct api_connection *c)
+/* Before its request has come, only the method of a call tells whether it may have to be held. */
+static bool is_like_a_held_write(const void *user)
 {
-    LIST_FOR_EACH(&c->flows, node) {
-        if (result_gate_crowded(&c->api->share.results, account_at(node))) {
-            return c->gate.renewals == 0;
-        }
-    }
-    return false;
+    const struct api_call *call = user;
+    return call->tag < 8 && (call->connection->held_tags >> call->tag & 1) != 0;
 }
 
 void api_results_resume(struct api_connection *c)
 {
     struct result_gate *g = &c->api->share.results;
+    if (c->held_tags == 0) {
+        return;
+    }
+    bool holds = false;
+    bool crowded = false;
     LIST_FOR_EACH(&c->flows, node) {
-        for (struct result_ticket *t; (t = result_gate_overdraw(g, account_at(node))) != NULL;) {
+        struct result_account *account = account_at(node);
+        for (struct result_ticket *t; (t = result_gate_overdraw(g, account)) != NULL;) {
             begin(t);
         }
-        result_gate_offer(g, account_at(node));
+        result_gate_offer(g, account);
+        holds = holds || account->held_bytes > 0;
+        crowded = crowded || result_gate_crowded(g, account);
     }
-    if (c->grpc != NULL) {
-        grpc_withhold(c->grpc, is_crowded(c));
+    c->held_tags = holds ? c->held_tags : 0;
+    if (c->grpc != NULL && grpc_defer(c->grpc, crowded ? is_like_a_held_write : NULL) && crowded) {
+        replica_mark(c->api->replica, MARK_MEMORY_WINDOW_WITHHELD);
     }
-}
-
-bool api_results_pause(const struct api_connection *c)
-{
-    return c->grpc != NULL && is_crowded(c) && !grpc_awaits_window(c->grpc);
 }
 
 void api_results_progress(struct api_connection *c)
@@ -123,17 +133,6 @@ static void review(struct api_connection *c)
     }
 }
 
-static void expire(struct api *a)
-{
-    LIST_FOR_EACH_SAFE(&a->share.held, node, after) {
-        struct api_call *call = list_entry(node, struct api_call, node);
-        if (a->node.clock_us >= call->deadline_us) {
-            fair_count(&call->share.flow->account, FAIR_REFUSED, 1);
-            api_fail(call, api_share_expired(a));
-        }
-    }
-}
-
 static uint64_t review_at_us(const struct api_share *s)
 {
     return s->results.count > 0 || s->results.held_bytes > 0 ? s->review_us : UINT64_MAX;
@@ -151,7 +150,6 @@ void api_results_work(struct api *a)
     if (a->node.now_us >= review_at_us(s)) {
         s->review_us = a->node.now_us + REVIEW_US;
         s->reviewed = true;
-        expire(a);
         LIST_FOR_EACH(&a->connections, node) {
             review(container_of(node, struct api_connection, node));
         }
@@ -170,6 +168,7 @@ struct api_connection *api_results_stalled(struct api *a)
         struct api_connection *c = container_of(link, struct api_connection, node);
         LIST_FOR_EACH(&c->flows, node) {
             if (result_gate_evicts(&a->share.results, account_at(node))) {
+                replica_mark(a->replica, MARK_MEMORY_READER_CLOSED);
                 return c;
             }
         }

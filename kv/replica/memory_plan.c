@@ -43,6 +43,10 @@ static uint64_t sum(const struct memory_request *r, const struct memory_plan *p)
         5 * MIB + r->limit / 128,
         /* Requests and answers in connections: clients wait, and then the heaviest is refused. */
         size[MEMORY_CLIENTS],
+        /* The results of writes: writers wait, and those that read nothing are disconnected. The
+         * released mark of the alarm leaves no room for the minimum of this pool. */
+        budget_plan(size[MEMORY_CLIENTS] - u64_min(size[MEMORY_CLIENTS], MINIMUMS[MEMORY_CLIENTS]))
+            .writes,
         /* Rows being read, and pages of large answers: readers wait, and idle pages are evicted. */
         2 * p->results + one,
         /* Unread events: watchers fall behind, and then the slowest stream ends. */
@@ -167,9 +171,14 @@ static uint64_t entries_max(const struct memory_request *r, struct scales scales
     return p.sizes[MEMORY_LOG_ENTRIES] + spare / (ROWS_PER_ENTRY * r->log.row_bytes);
 }
 
+uint64_t memory_plan_changes_max(uint64_t limit)
+{
+    return u64_min(limit, GIB) / 10;
+}
+
 uint64_t memory_plan_state_max(uint64_t limit)
 {
-    const uint64_t changes = u64_min(limit, GIB) / 10;
+    const uint64_t changes = memory_plan_changes_max(limit);
     return u64_max(memory_plan_state_and_changes_max(limit), changes + limit / 4) - changes;
 }
 

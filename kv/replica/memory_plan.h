@@ -56,6 +56,9 @@ struct memory_plan {
     uint64_t total;    /* all consumers at their bounds, with the state; it may exceed the limit */
 };
 
+/* Returns how much a full node has left for the tombstones of one entry. */
+uint64_t memory_plan_changes_max(uint64_t limit);
+
 /* Returns the size of the state at which memory is full. Lowering it would make a node refuse puts
  * after an upgrade. */
 uint64_t memory_plan_state_max(uint64_t limit);

@@ -198,9 +198,8 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
     }
     if (call != NULL && call->http != NULL) {
         http2_receive(call->http, bytes_of(data, size));
-        grpc_window_shared_used(g, size);
-    } else if (call != NULL &&
-               (call->held || call->unconsumed > 0 || g->rationed || g->withholds)) {
+        grpc_window_used(g, call, size);
+    } else if (call != NULL && (call->held || call->unconsumed > 0 || grpc_is_narrow(g))) {
         grpc_window_used(g, call, size);
     } else {
         grpc_expect(g, nghttp2_session_consume(session, stream, size));
@@ -403,6 +402,7 @@ void grpc_limits_init(struct grpc_limits *l)
     l->headers_max = 16 * 1024;
     l->output_max = (size_t) 64 * 1024 * 1024;
     l->window = 1024 * 1024;
+    l->window_cut = 0;
     l->refusals = NULL;
     l->inflate_budget = NULL;
 }
@@ -411,7 +411,7 @@ static bool limits_valid(const struct grpc_limits *l)
 {
     return l->message_max > 0 && l->message_max <= MESSAGE_MAX && l->streams_max > 0 &&
            l->headers_max > 0 && l->output_max > 0 && l->window >= WINDOW_MIN &&
-           l->window <= WINDOW_MAX;
+           l->window <= WINDOW_MAX && l->window_cut <= l->window;
 }
 
 static int session_callbacks(nghttp2_session_callbacks **ret_callbacks)
@@ -449,8 +449,9 @@ static int session_settings(struct grpc *g)
     size_t count = ARRAY_SIZE(entries) - (g->server ? 0 : 1);
     int rv = nghttp2_submit_settings(g->session, NGHTTP2_FLAG_NONE, entries, count);
     if (rv == 0) {
+        const uint64_t shared = u64_max(g->limits.window - g->limits.window_cut, WINDOW_MIN);
         rv = nghttp2_session_set_local_window_size(g->session, NGHTTP2_FLAG_NONE, 0,
-                                                   (int32_t) g->limits.window);
+                                                   (int32_t) shared);
     }
     return rv == 0 ? OK : ERR_LIMIT;
 }

@@ -118,6 +118,7 @@ struct grpc_limits {
     size_t output_max;    /* bytes waiting for output beyond which grpc_send answers ERR_LIMIT; a
                              single message may be larger */
     uint32_t window;      /* flow control window of streams and connection, 65535 to 2^31-1 */
+    uint32_t window_cut;  /* the connection's window is this much smaller, but at least 65535 */
 
     struct grpc_refusals *refusals; /* borrowed, and counted up; NULL is legal */
     size_t *inflate_budget; /* borrowed: the bytes that may be inflated now; NULL: any number */
@@ -246,15 +247,13 @@ void grpc_cancel(struct grpc *g, uint32_t call);
  * bytes come. Other calls go on. A call that is gone is legal. */
 void grpc_hold(struct grpc *g, uint32_t call, bool held);
 
-/* Server: while this is set, the connection's window is not renewed. So at most limits.window more
- * bytes of messages come, but all other frames still do. */
-void grpc_withhold(struct grpc *g, bool withholds);
+/* Server: while `defers` is not NULL, the calls for whose user pointers it is true get no further
+ * than their first few bytes. What the connection's window allows may be on its way already. The
+ * other calls go on, with a window of GRPC_RATION. Returns whether that is a change. */
+bool grpc_defer(struct grpc *g, bool (*defers)(const void *user));
 
-/* Whether the connection or a call can send no more until the peer's WINDOW_UPDATE is read. */
-bool grpc_awaits_window(const struct grpc *g);
-
-/* Server: while a connection is rationed, the window of its streams is this size. A message of at
- * least this size is large, and comes no further until it is granted. */
+/* Server: while a connection is rationed, a message of at least this size is large, and gets no
+ * further than its first few bytes until it is granted. The others get a window of this size. */
 enum { GRPC_RATION = 16 * 1024 };
 
 bool grpc_ration(struct grpc *g, bool rationed); /* returns whether that is a change */

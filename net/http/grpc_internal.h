@@ -125,9 +125,8 @@ struct grpc {
     uint32_t pulled;             /* of the calls */
     struct grpc_block block;
 
-    bool data_sent;    /* see grpc_progressed */
-    bool withholds;    /* see grpc_withhold */
-    size_t unconsumed; /* bytes received while the connection's window is withheld */
+    bool data_sent;                   /* see grpc_progressed */
+    bool (*defers)(const void *user); /* see grpc_defer */
 
     /* Server: see grpc_ration. */
     bool rationed;
@@ -193,8 +192,11 @@ void grpc_message_clear(struct grpc *g, struct grpc_call *call);
 
 /* ---- grpc_window.c */
 
-/* This many bytes of the connection's window have been used. */
-void grpc_window_shared_used(struct grpc *g, size_t size);
+/* Whether a stream begins with a window of only a few bytes. */
+static inline bool grpc_is_narrow(const struct grpc *g)
+{
+    return g->rationed || g->defers != NULL;
+}
 
 /* So many bytes of the call's DATA have been handled. */
 void grpc_window_used(struct grpc *g, struct grpc_call *call, size_t size);

@@ -2,57 +2,45 @@
  * grpc_window.c - flow control of what is received: which calls get their windows renewed.
  *
  * A client that sends many messages at once spreads the connection's window over all of them, and
- * may complete none. So that window is withheld only for the sake of messages that are complete,
- * and the windows of streams limit partial ones. Only a change of the settings can take back what
- * those windows allow already (RFC 9113, 6.9.2).
+ * may complete none. So that window is never withheld, and only the windows of streams hold
+ * messages back. Only a change of the settings can take back what those windows allow already
+ * (RFC 9113, 6.9.2).
  */
 #include <nghttp2/nghttp2.h>
 
 #include "base/mem.h"
 #include "net/http/grpc_internal.h"
 
+enum {
+    NARROW_WINDOW = 256,       /* Renewals, revokes and compactions fit into it. */
+    WIDE_WINDOW_MAX = 1 << 29, /* It leaves room for what a single stream gets on top. */
+};
+
+static bool is_deferred(const struct grpc *g, const struct grpc_call *call)
+{
+    return g->defers != NULL && call->user != NULL && !call->granted && g->defers(call->user);
+}
+
 static void renew(struct grpc *g, struct grpc_call *call)
 {
-    if (!call->held && !(g->rationed && list_node_linked(&call->ungranted))) {
-        grpc_expect(g, nghttp2_session_consume_stream(g->session, (int32_t) call->id,
-                                                      call->unconsumed));
-        call->unconsumed = 0;
+    const int32_t id = (int32_t) call->id;
+    if (call->held || is_deferred(g, call) || (g->rationed && list_node_linked(&call->ungranted))) {
+        return;
     }
-}
-
-void grpc_window_shared_used(struct grpc *g, size_t size)
-{
-    g->unconsumed += size;
-    if (!g->withholds) {
-        grpc_expect(g, nghttp2_session_consume_connection(g->session, g->unconsumed));
-        g->unconsumed = 0;
+    grpc_expect(g, nghttp2_session_consume_stream(g->session, id, call->unconsumed));
+    call->unconsumed = 0;
+    const bool begun = call->prefix_size > 0 || call->http != NULL;
+    if (grpc_is_narrow(g) && begun &&
+        nghttp2_session_get_stream_effective_local_window_size(g->session, id) < GRPC_RATION) {
+        grpc_expect(g, nghttp2_session_set_local_window_size(g->session, NGHTTP2_FLAG_NONE, id,
+                                                             GRPC_RATION));
     }
-}
-
-void grpc_withhold(struct grpc *g, bool withholds)
-{
-    g->withholds = withholds;
-    if (g->unconsumed > 0) {
-        grpc_window_shared_used(g, 0);
-    }
-}
-
-bool grpc_awaits_window(const struct grpc *g)
-{
-    void *found = NULL;
-    for (size_t cursor = 0; map_next(&g->calls, &cursor, NULL, &found);) {
-        const struct grpc_call *call = found;
-        if (nghttp2_session_get_stream_remote_window_size(g->session, (int32_t) call->id) == 0) {
-            return true;
-        }
-    }
-    return nghttp2_session_get_remote_window_size(g->session) <= 0;
 }
 
 void grpc_window_used(struct grpc *g, struct grpc_call *call, size_t size)
 {
-    grpc_window_shared_used(g, size);
-    call->unconsumed += size;
+    grpc_expect(g, nghttp2_session_consume_connection(g->session, size));
+    call->unconsumed += call->http == NULL ? size : 0; /* http2_body_taken counts the others. */
     renew(g, call);
 }
 
@@ -84,27 +72,54 @@ void grpc_hold(struct grpc *g, uint32_t call, bool held)
     }
 }
 
+static void announce_window(struct grpc *g)
+{
+    const uint32_t wide = (uint32_t) u64_min(g->limits.window, WIDE_WINDOW_MAX);
+    const nghttp2_settings_entry entry = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
+                                          grpc_is_narrow(g) ? NARROW_WINDOW : wide};
+    ASSERT(g->server);
+    grpc_expect(g, nghttp2_submit_settings(g->session, NGHTTP2_FLAG_NONE, &entry, 1));
+}
+
+bool grpc_defer(struct grpc *g, bool (*defers)(const void *user))
+{
+    if (g->defers == defers || g->broken || g->lost) {
+        return false;
+    }
+    g->defers = defers;
+    announce_window(g);
+    return true;
+}
+
 bool grpc_ration(struct grpc *g, bool rationed)
 {
-    const nghttp2_settings_entry entry = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
-                                          rationed ? GRPC_RATION : g->limits.window};
-    ASSERT(g->server);
     if (g->rationed == rationed || g->broken || g->lost) {
         return false;
     }
     g->rationed = rationed;
-    grpc_expect(g, nghttp2_submit_settings(g->session, NGHTTP2_FLAG_NONE, &entry, 1));
+    announce_window(g);
     return true;
+}
+
+/* Returns the call with the oldest large message that waits for a grant, or NULL. */
+static struct grpc_call *oldest_ungranted(const struct grpc *g)
+{
+    LIST_FOR_EACH(&g->ungranted, node) {
+        struct grpc_call *call = list_entry(node, struct grpc_call, ungranted);
+        if (!is_deferred(g, call)) {
+            return call;
+        }
+    }
+    return NULL;
 }
 
 bool grpc_grant(struct grpc *g, size_t size_min)
 {
-    struct list_node *node = list_first(&g->ungranted);
-    struct grpc_call *call = node == NULL ? NULL : list_entry(node, struct grpc_call, ungranted);
+    struct grpc_call *call = oldest_ungranted(g);
     if (call == NULL || call->message_size < size_min) {
         return false;
     }
-    list_remove(node);
+    list_remove(&call->ungranted);
     call->granted = true;
     g->granted++;
     if (!call->widened) {
@@ -124,5 +139,5 @@ struct grpc_partial grpc_partial(const struct grpc *g)
 {
     return (struct grpc_partial) {.bytes = g->received,
                                   .granted = g->granted,
-                                  .waiting = !list_empty(&g->ungranted)};
+                                  .waiting = oldest_ungranted(g) != NULL};
 }

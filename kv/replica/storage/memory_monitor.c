@@ -38,13 +38,6 @@ static uint64_t lowest_limit(const struct memory_monitor *m)
     return lowest;
 }
 
-/* Returns how much a full node with this limit has left for the expiry of a lease. */
-static uint64_t expiry_max(uint64_t limit)
-{
-    const uint64_t full = memory_plan_state_max(limit);
-    return u64_max(memory_plan_state_and_changes_max(limit), full + CHANGES_BYTES_MIN) - full;
-}
-
 void memory_monitor_run(struct memory_monitor *m)
 {
     m->state_bytes = footprint_of_state(m->ctx->state);
@@ -72,8 +65,9 @@ bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_a
 {
     const bool is_put = args->tag == TAG_PUT;
     const uint64_t limit = lowest_limit(m);
-    if (limit != UINT64_MAX &&
-        footprint_overfills_lease(m->ctx->state, args->tag, args->request, expiry_max(limit))) {
+    if (limit != UINT64_MAX && footprint_overfills_lease(m->ctx->state, args->tag, args->request,
+                                                         memory_plan_changes_max(limit))) {
+        context_mark(m->ctx, MARK_MEMORY_LEASE_FULL);
         return false;
     }
     if (is_put && !footprint_may_rewrite(args->tag, args->request)) {

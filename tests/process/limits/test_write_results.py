@@ -34,14 +34,26 @@ def pump_until(bursts, condition, what):
     wait_for(step, what, timeout=8 * PATIENCE, step=0.001)
 
 
-@pytest.mark.parametrize("txn", [put_and(LIST), put_and(*GETS), put_and(LIST, value=b"v" * 10000)], ids=range(3))
-def test_clients_that_read_get_every_response(c, txn):
+@pytest.mark.parametrize(
+    ("txn", "connections"),
+    [
+        (put_and(LIST), 2),
+        (put_and(*GETS), 2),
+        (put_and(LIST, value=b"v" * 10000), 2),
+        (put_and(LIST, value=b"v" * 10000), 20),
+    ],
+    ids=range(4),
+)
+def test_clients_that_read_get_every_response(c, txn, connections):
+    calls = 2000 // connections
     with contextlib.ExitStack() as stack:
-        bursts = [stack.enter_context(contextlib.closing(Burst(c[1], [txn] * 1000, reads=True))) for _ in range(2)]
+        bursts = [Burst(c[1], [txn] * calls, reads=True) for _ in range(connections)]
+        for burst in bursts:
+            stack.callback(burst.close)
         pump_until(bursts, lambda: all(burst.done() for burst in bursts), "the responses")
         for burst in bursts:
-            assert not burst.closed and len(burst.answered) == 1000
-            assert burst.received > 1000 * 120 * 200
+            assert not burst.closed and len(burst.answered) == calls
+            assert burst.received > calls * 120 * 200
 
 
 def test_clients_that_read_nothing_are_closed_and_others_go_on(c):
@@ -49,7 +61,7 @@ def test_clients_that_read_nothing_are_closed_and_others_go_on(c):
         deaf = [Burst(c[1], [put_and(LIST)] * 30, reads=False) for _ in range(150)]
         for burst in deaf:
             stack.callback(burst.close)
-        pump_until(deaf, lambda: not any(burst.output for burst in deaf), "the requests to leave")
+        pump_until(deaf, lambda: not any(burst.output or burst.unsent for burst in deaf), "the requests to leave")
         assert c.cli("put", "plain", "1").returncode == OK
         swap = stack.enter_context(contextlib.closing(Burst(c[1], [put_and(GETS[0])] * 100, reads=True)))
         pump_until([*deaf, swap], swap.done, "the small responses")

@@ -4,7 +4,7 @@ burst = Burst(node, [put_and(get(b"a", b"b", limit=100))] * 1000, reads=True)
 while not burst.done():
     burst.pump()
 
-It obeys the connection's window, and its requests fit into that of a stream.
+Like Go's client, it obeys flow control, and renews its own window of 64 KiB behind the requests that it has sent.
 """
 
 import collections
@@ -13,18 +13,21 @@ import struct
 
 from raw_grpc import (
     DATA,
+    END_HEADERS,
     END_STREAM,
     HEADERS,
     HELLO,
-    OPEN_WINDOWS,
     RST_STREAM,
     SETTINGS,
     WINDOW_UPDATE,
-    call,
     frame,
+    headers,
     message,
 )
 from synod_cluster import PATIENCE
+
+ACK = 1
+INITIAL_WINDOW_SIZE = 4
 
 
 def varint(number):
@@ -47,12 +50,16 @@ class Burst:
     def __init__(self, node, requests, reads):
         self.socket = socket.create_connection((node.host, node.client_port), PATIENCE)
         self.socket.setblocking(False)
-        self.unsent = collections.deque(enumerate(requests))
-        self.output = bytearray(HELLO + (OPEN_WINDOWS if reads else frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0))))
+        self.output = bytearray(HELLO + frame(SETTINGS, 0, 0, struct.pack(">HI", INITIAL_WINDOW_SIZE, reads << 30)))
+        self.unsent = {2 * i + 1: message(request) for i, request in enumerate(requests)}
+        for stream in self.unsent:
+            self.output += frame(HEADERS, END_HEADERS, stream, headers("/etcdserverpb.KV/Txn"))
         self.input = b""
-        self.window = 65535
+        self.credit = collections.Counter({0: 65535})  # The window of a stream is this much more than the initial one.
+        self.initial_window = 65535
         self.count = len(requests)
-        self.ended = self.received = 0
+        self.received = 0
+        self.ended = set()
         self.answered = set()  # The streams that have got a part of a response.
         self.closed = False
 
@@ -60,13 +67,11 @@ class Burst:
         self.socket.close()
 
     def done(self):
-        return self.closed or self.ended == self.count
+        return self.closed or len(self.ended) == self.count
 
     def pump(self):
         """Sends and receives what it can without waiting."""
-        while self.unsent and len(body := message(self.unsent[0][1])) <= self.window:
-            self.window -= len(body)
-            self.output += call(2 * self.unsent.popleft()[0] + 1, body, "/etcdserverpb.KV/Txn")
+        self.queue_requests()
         try:
             self.receive()
             del self.output[: self.socket.send(self.output)]
@@ -75,21 +80,39 @@ class Burst:
         except OSError:
             self.closed = True
 
+    def queue_requests(self):
+        for stream, rest in list(self.unsent.items()):
+            while (size := min(len(rest), 16384, self.credit[0], self.initial_window + self.credit[stream])) > 0:
+                self.output += frame(DATA, END_STREAM * (size == len(rest)), stream, rest[:size])
+                self.credit.subtract({0: size, stream: size})
+                self.unsent[stream] = rest = rest[size:]
+            if not rest:
+                del self.unsent[stream]
+            if self.credit[0] == 0:
+                return
+
     def receive(self):
         try:
             more = self.socket.recv(1 << 22)
         except BlockingIOError:
             return
         self.closed = not more
-        data, at = self.input + more, 0
+        data, at, before = self.input + more, 0, self.received
         while len(data) >= (end := at + 9 + int.from_bytes(data[at : at + 3])):
             kind, flags, stream = struct.unpack_from(">BBI", data, at + 3)
             if kind == DATA:
                 self.answered.add(stream)
                 self.received += end - at - 9
-            elif kind == WINDOW_UPDATE and stream == 0:
-                self.window += int.from_bytes(data[at + 9 : end])
+            elif kind == WINDOW_UPDATE:
+                self.credit[stream] += int.from_bytes(data[at + 9 : end])
+            elif kind == SETTINGS and not flags & ACK:
+                settings = dict(struct.iter_unpack(">HI", data[at + 9 : end]))
+                self.initial_window = settings.get(INITIAL_WINDOW_SIZE, self.initial_window)
+                self.output += frame(SETTINGS, ACK, 0)
             elif kind == RST_STREAM or (kind == HEADERS and flags & END_STREAM):
-                self.ended += 1
+                self.ended.add(stream)
+                self.unsent.pop(stream, None)
             at = end
         self.input = data[at:]
+        if self.received > before:
+            self.output += frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", self.received - before))

@@ -22,9 +22,12 @@ static bool backed_up(struct result_account *account)
 
 static int setup(void **)
 {
-    budget = budget_plan(2 * POOL);
+    budget = budget_plan(4 * POOL);
     fair_share_init(&share);
-    gate = (struct result_gate) {.budget = &budget, .share = &share, .backed_up = backed_up};
+    gate = (struct result_gate) {.budget = &budget,
+                                 .share = &share,
+                                 .backed_up = backed_up,
+                                 .stalled_s_max = 30};
     unread = NULL;
     for (uint32_t i = 0; i < FLOWS; i++) {
         fair_share_join(&share, &flows[i], i > 0);
@@ -151,27 +154,42 @@ TEST(test_result_gate_evicts_only_stalled_connections_and_only_if_memory_is_scar
         burst(i, RESULT);
     }
     accounts[2].stalled_s = 29;
-    accounts[FLOWS - 1].stalled_s = 1000; /* it has reserved nothing */
+    accounts[0].stalled_s = 1000; /* it has no writes */
     assert_true(result_gate_evicts(&gate, &accounts[1]));
     assert_false(result_gate_evicts(&gate, &accounts[2]));
-    assert_false(result_gate_evicts(&gate, &accounts[FLOWS - 1]));
+    assert_false(result_gate_evicts(&gate, &accounts[0]));
 }
 
-TEST(test_result_gate_large_requests_wait_only_for_unread_responses)
+TEST(test_result_gate_evicts_a_stalled_connection_whose_held_writes_crowd_the_node)
 {
-    for (uint32_t i = 1; i < FLOWS; i++) {
+    accounts[1].stalled_s = 30;
+    for (uint32_t i = 1; i <= 3; i++) {
+        assert_false(result_gate_evicts(&gate, &accounts[1]));
         burst(i, RESULT);
     }
-    const size_t overdraft = 2 * POOL - gate.reserved;
+    assert_in_range(gate.reserved, 1, POOL / 4 * 3);
+    assert_true(result_gate_evicts(&gate, &accounts[1]));
+}
+
+TEST(test_result_gate_large_requests_take_half_of_the_overdraft)
+{
     struct result_ticket *t = tickets[0];
-    for (; t < tickets[0] + CALLS; t++) {
+    do {
         *t = (struct result_ticket) {.request_bytes = RESULT, .result_bytes = RESULT};
-        if (!result_gate_enter(&gate, &accounts[0], t)) {
-            break;
-        }
-        if (t >= tickets[0] + 100) {
-            result_gate_reserve(&gate, t);
-        }
+    } while (result_gate_enter(&gate, &accounts[0], t++));
+    assert_int_equal(gate.reserved, POOL + POOL / 2);
+}
+
+TEST(test_result_gate_held_writes_have_room_for_the_windows_of_many_connections)
+{
+    enum { WINDOW = 1 << 20 };
+    const struct budget small = budget_plan(24 << 20);
+    const struct budget ample = budget_plan(256 << 20);
+    size_t windows = 0;
+    for (uint64_t count = 1; count <= 32; count++) {
+        windows += budget_window(&small, WINDOW, count);
     }
-    assert_int_equal(t - tickets[0], 100 + overdraft / RESULT);
+    assert_in_range(windows, 1, small.held / 4 * 3);
+    assert_int_equal(budget_window(&small, WINDOW, 1), WINDOW);
+    assert_int_equal(budget_window(&ample, WINDOW, 4096), WINDOW);
 }

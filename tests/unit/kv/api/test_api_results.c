@@ -15,7 +15,7 @@
 enum { KEYS = 120, CALLS = 100, SECOND = 1000000, TOTAL = 1 << 21 };
 
 #define LIST API_OP(API_RANGE("k", API_TO("l")))
-#define SHORT_LIST API_OP(API_RANGE("k", API_TO("l"), .limit = 80))
+#define SHORT_LIST API_OP(API_RANGE("k", API_TO("l"), .limit = 40))
 #define PUT_AND(value, ...) API_TXN(API_THEN(API_OP(API_PUT("a", value)), __VA_ARGS__))
 
 static struct front_call *calls[CALLS];
@@ -106,7 +106,7 @@ TEST(test_api_results_updates_of_kubernetes_do_not_wait_for_each_other)
     front.stalled = true;
     burst(CLIENT_TXN,
           API_TXN(API_THEN(API_OP(API_PUT("a", "1"))), API_ELSE(API_OP(API_RANGE("a")))), false);
-    assert_in_range(front.connection.submitted, TOTAL / 10 / 3000, CALLS);
+    assert_in_range(front.connection.submitted, TOTAL / 20 / 3300, CALLS);
     front.stalled = false;
     assert_all_end(GRPC_OK);
 }
@@ -127,25 +127,19 @@ TEST(test_api_results_held_write_whose_client_has_gone_is_never_applied)
     assert_int_equal(node_status().revision, revision);
 }
 
-TEST(test_api_results_held_write_is_refused_at_the_request_timeout)
+TEST(test_api_results_held_write_outlasts_the_request_timeout)
 {
     burst(CLIENT_TXN, PUT_AND("", LIST), true);
-    const int64_t revision = node_status().revision;
-    assert_false(is_closed_after(4));
-    assert_int_equal(calls[CALLS - 1]->status, FRONT_OPEN);
-    assert_false(is_closed_after(1));
-    assert_int_equal(calls[CALLS - 1]->status, GRPC_RESOURCE_EXHAUSTED);
     assert_false(is_closed_after(60)); /* One connection alone makes no memory scarce. */
-    grpc_hold(front.client, calls[0]->id, false);
-    front_settle();
-    assert_int_equal(calls[0]->status, GRPC_OK);
-    assert_int_equal(node_status().revision, revision);
+    assert_int_equal(calls[CALLS - 1]->status, FRONT_OPEN);
+    assert_all_end(GRPC_OK);
 }
 
 TEST(test_api_results_small_writes_of_others_pass_a_full_pool)
 {
     burst(CLIENT_TXN, PUT_AND(value_of(11000), SHORT_LIST), true);
-    assert_true(front.api->share.results.reserved > front.api->share.budget.writes);
+    assert_true(front.api->share.results.reserved > front.api->share.budget.writes / 2);
+    const int64_t revision = node_status().revision;
     const char *request =
         "POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nContent-Length: 29\r\n\r\n"
         "{\"key\":\"YQ==\",\"prev_kv\":true}";
@@ -155,7 +149,7 @@ TEST(test_api_results_small_writes_of_others_pass_a_full_pool)
     assert_int_equal(api_connection_output(&other).size, 0);
     front_settle();
     api_connection_release(&other);
-    assert_int_equal(node_status().revision, 1 + KEYS + CALLS + 1);
+    assert_int_equal(node_status().revision, revision + 1);
 }
 
 TEST(test_api_results_held_writes_wait_for_a_leader_only_once)
@@ -166,49 +160,59 @@ TEST(test_api_results_held_writes_wait_for_a_leader_only_once)
     assert_all_end(GRPC_UNAVAILABLE);
 }
 
-TEST(test_api_results_flow_control_keeps_further_requests_at_the_client)
+TEST(test_api_results_flow_control_keeps_only_further_transactions_at_the_client)
 {
+    assert_passes(CLIENT_LEASE_GRANT, API_GRANT(1, 100));
+    struct front_call *renewals = front_open(CLIENT_LEASE_KEEP_ALIVE);
     burst(CLIENT_TXN, PUT_AND(value_of(11000), LIST), true);
     assert_in_range(front.connection.requests, TOTAL / 10, TOTAL / 4);
-    assert_false(api_connection_full(&front.connection)); /* A WINDOW_UPDATE has to be read. */
-    assert_false(is_closed_after(4));
+    for (uint32_t i = 1; i <= CALLS; i++) {
+        front_send(renewals, API_KEEP_ALIVE(1));
+        front_settle();
+        assert_int_equal(renewals->count, i);
+    }
+    static char huge[100000];
+    memset(huge, 'v', sizeof huge - 1);
+    assert_passes(CLIENT_PUT, API_PUT("c", ""));
+    assert_passes(CLIENT_PUT, API_PUT("c", huge));
+    assert_passes(CLIENT_LEASE_REVOKE, API_REVOKE(1));
+    assert_passes(CLIENT_COMPACT, API_COMPACT(2));
+    assert_in_range(front.connection.requests, TOTAL / 10, TOTAL / 4);
     assert_all_end(GRPC_OK);
 }
 
-TEST(test_api_results_connection_with_many_held_writes_is_not_read)
+TEST(test_api_results_flow_control_keeps_puts_at_the_client_if_puts_are_held)
 {
-    front.stalled = true;
-    burst(CLIENT_TXN, PUT_AND(value_of(11000), LIST), false);
-    assert_true(api_connection_full(&front.connection));
-    assert_int_equal(api_connection_read_size(&front.connection, SIZE_MAX), GRPC_RATION);
-    front.stalled = false;
+    burst(CLIENT_TXN, PUT_AND("", LIST), true);
+    struct front_call *lists[CALLS];
+    memcpy(lists, calls, sizeof lists);
+    assert_false(is_closed_after(2));
+    burst(CLIENT_PUT, API_PUT("b", value_of(11000), .prev_kv = true), false);
+    assert_in_range(front.connection.requests, TOTAL / 20, TOTAL / 4);
+    for (int i = 0; i < CALLS; i++) {
+        grpc_hold(front.client, lists[i]->id, false);
+    }
     assert_all_end(GRPC_OK);
-    assert_false(api_connection_full(&front.connection));
+}
+
+TEST(test_api_results_too_many_small_held_writes_are_refused_and_close_nothing)
+{
+    for (int i = 0; i < 10; i++) {
+        burst(CLIENT_TXN, PUT_AND(value_of(200), LIST), true);
+    }
+    assert_int_equal(calls[CALLS - 1]->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_null(api_greediest(front.api));
 }
 
 TEST(test_api_results_client_is_closed_if_it_holds_much_and_reads_nothing_for_30_s)
 {
-    burst(CLIENT_TXN, PUT_AND(value_of(11000), SHORT_LIST), true);
+    burst(CLIENT_TXN, PUT_AND(value_of(11000), LIST), true);
     assert_false(is_closed_after(29));
     grpc_hold(front.client, calls[0]->id, false);
     assert_false(is_closed_after(29));
     front_pass(100 * SECOND); /* A node that was paused counts that as one second. */
     assert_null(api_greediest(front.api));
     assert_true(is_closed_after(2));
-}
-
-TEST(test_api_results_connection_with_renewals_is_refused_instead_of_withheld)
-{
-    assert_passes(CLIENT_LEASE_GRANT, API_GRANT(1, 100));
-    struct front_call *renewals = front_open(CLIENT_LEASE_KEEP_ALIVE);
-    burst(CLIENT_TXN, PUT_AND(value_of(11000), LIST), true);
-    burst(CLIENT_TXN, PUT_AND(value_of(11000), LIST), true);
-    front_send(renewals, API_KEEP_ALIVE(1));
-    front_settle();
-    assert_int_equal(renewals->count, 1);
-    assert_in_range(front.connection.requests, TOTAL / 4, TOTAL / 2);
-    assert_int_equal(calls[CALLS - 1]->status, GRPC_RESOURCE_EXHAUSTED);
-    assert_null(api_greediest(front.api));
 }
 
 static void assert_estimated(const Api__TxnRequest *txn)
@@ -232,12 +236,4 @@ TEST(test_api_results_estimate_covers_the_result)
     }
     assert_estimated(API_TXN(.n_success = ARRAY_SIZE(ops), .success = ops));
     assert_estimated(PUT_AND("", API_OP(API_RANGE("k", API_TO("l"), .limit = KEYS))));
-}
-
-TEST(test_api_results_large_requests_reserve_when_their_responses_wait)
-{
-    burst(CLIENT_TXN, PUT_AND(value_of(11000), SHORT_LIST), true);
-    assert_int_equal(node_status().revision, 1 + KEYS + CALLS);
-    assert_in_range(front.api->share.results.reserved, front.connection.large_bytes / 2, TOTAL);
-    assert_all_end(GRPC_OK);
 }

@@ -170,7 +170,7 @@ TEST(test_replica_memory_reload_turns_the_alarm_and_the_refusal_off)
 
 TEST(test_replica_memory_only_a_put_that_makes_a_lease_too_large_is_refused)
 {
-    enum { FITTING = (1 << 20) / KEY_SIZE };
+    enum { FITTING = LIMIT / 10 / KEY_SIZE };
     start_with_lease(FITTING - 1);
     write_now(API_GRANT(LEASE + 1, 1000));
     Api__RequestOp *other = API_OP(API_PUT(large_key(30), "", .lease = LEASE + 1));
