@@ -10,18 +10,21 @@
 #include "kv/api/api_error.h"
 #include "tools/client/client.h"
 #include "lab/sim/flood_model.h"
+#include "lab/sim/sim_limits.h"
 #include "lab/sim/sim_pipe.h"
 #include "lab/support/api_make.h"
 #include "proto/pb.h"
 #include "proto/rpc.pb-c.h"
 
 enum { RETRY_US = 50 * 1000, LEASE_TTL_S = 2, RENEW_US = 500 * 1000 };
+/* A client of its own adds large keys to a lease, until the nodes could not expire any more. */
+enum { FILL_TTL_S = 3600 };
 /* With `option memory-pools`, every other list is left unread for up to the first time. Every other
  * burst of the flood asks for the previous values, and may leave them unread for the second. */
 enum { SLOW_READER_US = 4 * 1000 * 1000, SLOW_WRITER_US = 12 * 1000 * 1000 };
 
 /* Each role calls from its own address, except that the health check shares that of the flood. */
-enum client_role { CLIENT_OF_RUN, CLIENT_FLOODS, CLIENT_LISTS, CLIENT_CHECKS };
+enum client_role { CLIENT_OF_RUN, CLIENT_FLOODS, CLIENT_LISTS, CLIENT_CHECKS, CLIENT_FILLS };
 
 struct pipe_client {
     struct sim_grpc *owner;
@@ -57,6 +60,7 @@ struct sim_grpc {
     int64_t lease;                /* 0 while it has none */
     struct pipe_call *lease_call; /* the grant or the stream of renewals, or NULL */
     uint64_t renew_us;
+    int64_t filled_lease; /* that of CLIENT_FILLS, or 0 while it has none */
 
     uint32_t clients_count;
     struct pipe_client clients[]; /* one for each node, and then those of the load */
@@ -83,7 +87,8 @@ static int error_of(int status, struct bytes text)
 {
     static const int known[] = {ERR_TOO_MANY_REQUESTS, ERR_NO_LEADER,       ERR_NOT_BEGUN,
                                 ERR_DISK_HANGS,        ERR_SESSION_EXPIRED, ERR_NO_SPACE_QUOTA,
-                                ERR_COMPACTED,         ERR_FUTURE_REVISION, ERR_LEARNER};
+                                ERR_COMPACTED,         ERR_FUTURE_REVISION, ERR_LEARNER,
+                                ERR_TOO_LARGE};
     if (status == GRPC_OK) {
         return OK;
     }
@@ -122,14 +127,15 @@ static void tell_run(struct sim *sim, uint32_t client, const struct run_answer *
 static void load_answered(struct sim_grpc *g, const struct pipe_call *call, const void *response)
 {
     if (call->tag == TAG_LEASE_GRANT) {
-        g->lease = ((const Api__LeaseGrantResponse *) response)->id;
+        int64_t *lease = call->client->role == CLIENT_FILLS ? &g->filled_lease : &g->lease;
+        *lease = ((const Api__LeaseGrantResponse *) response)->id;
         g->renew_us = g->sim->now_us;
     } else if (call->tag == TAG_PUT) {
         const Api__PutResponse *put = response;
         flood_model_acknowledged(&g->model, call->number, put->header->revision,
                                  run_witness(WITNESS_WRITE, g->sim->run, call->client->node));
         sim_count(g->sim, COUNT_FLOOD_PUTS);
-    } else if (call->client->role == CLIENT_LISTS) {
+    } else if (call->client->role == CLIENT_LISTS && !call->writes) {
         flood_model_listed(&g->model, response, call->floor,
                            run_witness(WITNESS_READ, g->sim->run, call->client->node));
         sim_count(g->sim, COUNT_LISTS);
@@ -143,7 +149,9 @@ static void load_failed(struct sim_grpc *g, const struct pipe_call *call, int er
     if (call->client->period_us == 0) {
         call->client->due_us = sim->now_us + RETRY_US;
     }
-    if (call->tag == TAG_PUT) {
+    if (call->client->role == CLIENT_FILLS) {
+        call->client->depth = err == ERR_TOO_LARGE ? 0 : 1;
+    } else if (call->tag == TAG_PUT) {
         sim_count(sim, COUNT_FLOOD_FAILED);
         if (err != ERR_TIMEOUT && err != ERR_SESSION_EXPIRED) {
             flood_model_refused(&g->model, call->number,
@@ -162,10 +170,11 @@ static void judge_end(struct sim_grpc *g, const struct pipe_call *call, int stat
      * run's clients set deadlines. */
     const bool reset =
         status == GRPC_CANCELED && !call->writes && call->client->role == CLIENT_OF_RUN;
-    /* A node may give up the previous value of a put, but then says that the put is applied. */
-    const bool dropped = status == GRPC_FAILED_PRECONDITION && call->writes &&
-                         call->client->role == CLIENT_FLOODS &&
-                         g->model.puts[call->number].revision != 0;
+    /* A node may give up the data in the response to a write, but then says that it is applied. */
+    const bool dropped =
+        status == GRPC_FAILED_PRECONDITION && call->writes &&
+        (call->client->role == CLIENT_LISTS ||
+         (call->client->role == CLIENT_FLOODS && g->model.puts[call->number].revision != 0));
     const bool falls_back = status == GRPC_UNIMPLEMENTED && call->tag == TAG_RANGE_PAGE;
     const int err = reset || dropped || falls_back ? ERR_TIMEOUT : error_of(status, text);
     if (call->tag == TAG_RANGE_PAGE && status == GRPC_UNAVAILABLE && call->answer == NULL &&
@@ -302,10 +311,47 @@ static void stall(struct sim *sim, struct pipe_buffer *b, uint64_t for_us)
     sim_count(sim, COUNT_PIPE_STALLS);
 }
 
+static uint8_t load_tag(const struct pipe_client *c)
+{
+    if (c->role == CLIENT_FILLS) {
+        return c->owner->filled_lease == 0 ? TAG_LEASE_GRANT : TAG_TXN;
+    }
+    const uint8_t read = c->role == CLIENT_CHECKS && c->variant ? TAG_RANGE_PAGE : TAG_RANGE;
+    return c->role == CLIENT_FLOODS ? TAG_PUT : read;
+}
+
+/* Returns a transaction that gives the lease a new key, which is as large as the flood's values. */
+static struct blob *leased_put_new(struct sim_grpc *g)
+{
+    const size_t size = g->sim->scenario->options[OPTION_FLOOD_VALUE];
+    char *key = xcalloc(1, size + 32);
+    (void) snprintf(key, size + 32, "Leased%0*" PRIu64, (int) size, g->sim->now_us); /* it fits */
+    struct blob *request =
+        pb_blob(&API_TXN(API_THEN(API_OP(API_PUT(key, "", .lease = g->filled_lease))))->base);
+    free(key);
+    return request;
+}
+
+/* Begins many transactions that write and list, and then reads nothing for a while. */
+static void write_and_stall(struct sim_grpc *g, struct pipe_client *c)
+{
+    enum { TRANSACTIONS = 100 };
+    static const uint8_t value[1000];
+    const struct run_call how = {.tag = TAG_TXN, .timeout_us = UINT64_MAX};
+    Api__RequestOp *put = API_OP(API_PUT("Listed", bytes_of(value, sizeof value)));
+    Api__RequestOp *list = API_OP(API_RANGE(FLOOD_FIRST, API_TO(FLOOD_END), .keys_only = true));
+    struct pipe_call *call;
+    for (int i = 0; i < TRANSACTIONS && (call = call_new(c, &how)) != NULL; i++) {
+        c->open++;
+        call->writes = true;
+        send_take(call, pb_blob(&API_TXN(API_THEN(put, list))->base));
+    }
+    stall(g->sim, &c->pipe.answers, rng_between(&g->rng, 1, SLOW_WRITER_US));
+}
+
 static void load_call(struct sim_grpc *g, struct pipe_client *c)
 {
-    const uint8_t read = c->role == CLIENT_CHECKS && c->variant ? TAG_RANGE_PAGE : TAG_RANGE;
-    const uint8_t tag = c->role == CLIENT_FLOODS ? TAG_PUT : read;
+    const uint8_t tag = load_tag(c);
     struct pipe_call *call = call_new(c, &(struct run_call) {.tag = tag, .timeout_us = UINT64_MAX});
     if (call == NULL) {
         c->due_us = u64_max(c->due_us, g->sim->now_us + RETRY_US);
@@ -316,6 +362,9 @@ static void load_call(struct sim_grpc *g, struct pipe_client *c)
         const uint32_t size = (uint32_t) g->sim->scenario->options[OPTION_FLOOD_VALUE];
         call->writes = true;
         send_take(call, flood_model_put_new(&g->model, size, c->variant, &call->number));
+    } else if (c->role == CLIENT_FILLS) {
+        send_take(call,
+                  tag == TAG_TXN ? leased_put_new(g) : pb_blob(&API_GRANT(0, FILL_TTL_S)->base));
     } else if (c->role == CLIENT_LISTS) {
         send_take(call, pb_blob(&API_RANGE(FLOOD_FIRST, API_TO(FLOOD_END))->base));
         if (g->sim->scenario->options[OPTION_MEMORY_POOLS] != 0 && rng_chance(&g->rng, 1, 2)) {
@@ -337,6 +386,9 @@ static void load_turn(struct sim_grpc *g, struct pipe_client *c)
         }
         for (uint32_t i = c->period_us == 0 ? c->open : 0; i < c->depth; i++) {
             load_call(g, c);
+        }
+        if (c->role == CLIENT_LISTS && pools && rng_chance(&g->rng, 1, 6)) {
+            write_and_stall(g, c);
         }
     }
     if (c->due_us > g->sim->now_us) {
@@ -404,7 +456,7 @@ struct sim_grpc *sim_grpc_new(struct sim *sim)
     if (o[OPTION_GRPC] == 0) {
         return NULL;
     }
-    const size_t count = s->nodes + o[OPTION_FLOOD_CONNECTIONS] + o[OPTION_LISTERS] + 1;
+    const size_t count = s->nodes + o[OPTION_FLOOD_CONNECTIONS] + o[OPTION_LISTERS] + 2;
     struct sim_grpc *g = xcalloc(1, sizeof *g + count * sizeof *g->clients);
     g->sim = sim;
     g->model = (struct flood_model) {.run = sim->run, .scratch = &sim->scratch};
@@ -422,6 +474,8 @@ struct sim_grpc *sim_grpc_new(struct sim *sim)
                 (struct pipe_client) {.role = CLIENT_CHECKS,
                                       .depth = 1,
                                       .period_us = o[OPTION_HEALTH_CHECK]});
+    clients_add(g, sim_limits_fill_a_lease(s),
+                (struct pipe_client) {.role = CLIENT_FILLS, .depth = 1});
     g->fault_us = o[OPTION_PIPE_FAULTS] != 0 ? load_start_us(s) : UINT64_MAX;
     g->renew_us = o[OPTION_FLOOD_LEASE] != 0 ? load_start_us(s) : UINT64_MAX;
     sim->clients_us = UINT64_MAX;

@@ -14,6 +14,8 @@ enum {
     MEMORY_LIMIT = 4,                /* it leaves one byte for the state */
     POOL_BYTES_PER_ENTRY = 32,       /* the log keeps one entry for this many bytes of a pool */
     API_CLIENTS_BYTES_MIN = 1 << 18, /* the API needs room for the largest request of a flood */
+    LEASED_KEY_BYTES_MIN = 1 << 14,  /* It would take too many smaller keys to fill a lease. */
+    LEASE_MEMORY_LIMIT = 4 << 20,    /* A lease may take a tenth of it, and the state a quarter. */
 };
 
 static const enum scenario_option LIMITS[] = {
@@ -44,6 +46,13 @@ uint64_t sim_limits_draw(const struct scenario *s, struct replica_options *o)
     return own.options[OPTION_PEER_QUEUE];
 }
 
+bool sim_limits_fill_a_lease(const struct scenario *s)
+{
+    const uint64_t *o = s->options;
+    return o[OPTION_MEMORY_POOLS] != 0 && o[OPTION_FLOOD_LEASE] != 0 &&
+           o[OPTION_FLOOD_VALUE] >= LEASED_KEY_BYTES_MIN;
+}
+
 void sim_limits_draw_pools(const struct scenario *s, uint64_t now_us, struct replica_options *o)
 {
     const uint64_t most = s->options[OPTION_MEMORY_POOLS];
@@ -57,6 +66,7 @@ void sim_limits_draw_pools(const struct scenario *s, uint64_t now_us, struct rep
     const uint64_t clients = s->options[OPTION_GRPC] != 0
                                  ? rng_between(&rng, u64_min(api, API_CLIENTS_BYTES_MIN), api)
                                  : pool;
+    o->memory_limit = sim_limits_fill_a_lease(s) ? LEASE_MEMORY_LIMIT : 0;
     o->memory = (struct memory_request) {.limit = MEMORY_LIMIT,
                                          .request_bytes = clients / 4,
                                          .members = s->nodes};

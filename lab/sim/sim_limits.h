@@ -20,6 +20,9 @@
  * many bytes each lane of that node's links may queue. */
 uint64_t sim_limits_draw(const struct scenario *s, struct replica_options *o);
 
+/* Whether a client fills a lease. The nodes then have a limit for the memory alarm, too. */
+bool sim_limits_fill_a_lease(const struct scenario *s);
+
 /* Fills in the memory plan that the node with these options has at this time. */
 void sim_limits_draw_pools(const struct scenario *s, uint64_t now_us, struct replica_options *o);
 /* Returns the pressure that goes with that plan. It ends with the faults. */
