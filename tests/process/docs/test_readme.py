@@ -1,5 +1,5 @@
 # run-tests: long, needs nodes sim
-"""Runs the command blocks of the README line by line, and checks what their comments say.
+"""Runs the command blocks of the README line by line, and checks their output and what their comments say.
 
 They use fixed ports, so each case has a network namespace of its own. Their `make` builds nothing, and `make test`
 is left out because it runs the tests.
@@ -18,7 +18,8 @@ import pytest
 from synod_cluster import OK, PATIENCE, REFUSED, ROOT, SYNOD, Skip, wait_for
 
 BLOCKS = re.findall(r"^```(\w*)\n(.*?)^```", Path(ROOT, "README.md").read_text(), re.M | re.S)
-START, BREAK, COMPARE = (block.replace("\\\n", "").splitlines() for kind, block in BLOCKS if kind != "text")
+CONSOLE, BREAK = (block for kind, block in BLOCKS if kind != "text")
+CLUSTER, PUT, GET, COMPARE, TEST = (step.split("\n", 1) for step in re.split(r"(?m)^\$ ", CONSOLE)[1:])
 BEFORE, AFTER = next(block for _, block in BLOCKS if block.startswith("SLOT")).split("\n\n")
 UNKNOWN = 4
 TYPING = 1.5  # A person takes this many seconds between two lines, in which an isolated leader steps down.
@@ -28,6 +29,11 @@ def like(picture):
     """Returns a pattern for the rows of a printed log, with any slots and terms."""
     rows = [" +".join(map(re.escape, row.split())) for row in picture.splitlines()[1:]]
     return "(?s)" + r" *\n.*".join(re.sub(r"(?<!=)\d+", r"\\d+", row) for row in rows)
+
+
+def shown(output):
+    """Returns a pattern for a command's output, with any numbers, and any lines in place of "..."."""
+    return r"(?s)\A" + re.sub(r"\d+", r"\\d+", ".*".join(map(re.escape, output.split("...\n")))) + r"\Z"
 
 
 class Terminal:
@@ -84,17 +90,15 @@ def terminal(tmp_path):
 
 @pytest.mark.parametrize(("engine", "nodes"), [("raft", 3), ("multipaxos", 3), ("paxos", 3), ("raft", 5), ("paxos", 5)])
 def test_start_a_cluster_and_break_it(terminal, engine, nodes):
-    assert START[0].startswith("make cluster ") and START[-1].startswith("make test ")
-    first = START[0] if (engine, nodes) == ("raft", 3) else f"make cluster NODES={nodes} ENGINE={engine}"
-    with terminal.running(first, "ready"):
+    assert TEST[0] == "make test"
+    as_printed = (engine, nodes) == ("raft", 5)
+    with terminal.running(CLUSTER[0] if as_printed else f"make cluster NODES={nodes} ENGINE={engine}", "Ctrl-C"):
         assert (terminal.folder / "synod-data/n1/log/CURRENT").exists(), "the log is not on LevelDB"
-        starting = {
-            "in another terminal": ({OK}, "^OK\n$"),
-            "or 'etcdctl get greeting', if you have it": ({OK}, "hello\n$"),
-            "lists its changes, each with its revision": ({OK}, '^2 +create "greeting" = "hello"\n$'),
-            "previews taking revision 2 back; --yes does it": ({OK}, '^delete "greeting", now "hello"\nwould undo'),
-            "shows the members and the leader": ({OK}, "(?s)n1.*n2.*n3.*" + ("leader" if engine != "paxos" else "")),
-        }
+        assert not as_printed or re.match(shown(CLUSTER[1]), (terminal.folder / "output").read_text())
+        for line, output in [PUT, GET, COMPARE] if as_printed else [PUT, GET]:
+            result = terminal.run(line)
+            assert result.returncode == OK and re.match(shown(output), result.stdout), result
+        assert (terminal.folder / "build/compare.html").exists() == as_printed
         breaking = {
             "Basic Paxos refuses: it has no leader": ({REFUSED}, "") if engine == "paxos" else ({OK}, r"n1\) leads"),
             "the logs differ, as below": ({OK}, r"(?m)^ +\d+ .*     \S+ put color=blue|\((open|promised .*)\)"),
@@ -105,20 +109,14 @@ def test_start_a_cluster_and_break_it(terminal, engine, nodes):
             "kill -9; the others take over": ({OK}, ""),
             "blue": ({OK}, "blue\n$"),
             "names the missing node": ({REFUSED}, r"problem: n\d: unreachable"),
+            "switches the running cluster to another engine": ({OK}, "multipaxos"),
         }
-        if first == START[0]:
+        if as_printed:
             breaking["the logs differ, as below"] = ({OK}, like(BEFORE))
             breaking["n1 soon takes over the majority's log"] = ({OK}, like(AFTER))
-        terminal.paste(START[1:-1] + BREAK, starting | breaking, TYPING if first == START[0] else 0)
+        terminal.paste(BREAK.splitlines(), breaking, TYPING if as_printed else 0)
         if engine == "raft":
             assert terminal.run("build/synod get size --count-only").stdout == "0\n"
-        if first == START[0]:
-            comparing = {
-                "runs all three under the same faults, and writes build/compare.html": ({OK}, "Basic +Multi +Raft"),
-                "switches the running cluster to another engine": ({OK}, "multipaxos"),
-            }
-            terminal.paste(COMPARE, comparing)
-            assert (terminal.folder / "build/compare.html").exists()
     assert terminal.run("ss --no-header --listening --tcp").stdout == "", "Ctrl-C has left a node running"
 
 
