@@ -41,7 +41,7 @@ void observer_read_asked(struct observer *o, struct obs_node *n, uint64_t ctx)
 
 /* Only a quorum can rule out that slots were chosen elsewhere. Without this check, an engine that
  * skips the quorum would be caught only if that has just happened. A user's engine is exempt,
- * because it may rely on leases. */
+ * and so is one that declares that it trusts clocks. */
 static bool check_confirmed(struct observer *o, const struct obs_node *n,
                             const struct obs_read *read, struct log_pos where)
 {
@@ -50,7 +50,9 @@ static bool check_confirmed(struct observer *o, const struct obs_node *n,
         const struct obs_node *voter = observer_node(o, n->era->voters.ids[i]);
         senders |= voter == n || voter->last_send > read->sends ? 1U << i : 0;
     }
-    return is_quorum(o, senders) || own_engine_is(o->options.engine) ||
+    const struct engine_ops *engine =
+        n->era == o->founders ? o->options.engine : engine_by_id(n->era->configuration.engine);
+    return is_quorum(o, senders) || own_engine_is(o->options.engine) || engine->trusts_clocks ||
            observer_fail_quorum(o, "R9", n, where, "may serve an unconfirmed read", senders,
                                 "been heard from since the read began");
 }

@@ -78,6 +78,7 @@ static const struct cmd_flag flags[] = {
                    RANDOM_DEFAULT_SECONDS) " seconds)"),
     {"steps", 0, FLAG_SWITCH,
      .help = "with --random: print every step of a red run instead of its story"},
+    {"clock-faults", .help = "with --random: let clocks jump even if an engine trusts them"},
     {0},
 };
 

@@ -40,6 +40,7 @@ const struct cmd_flag cmd_swarm_flags[] = {
      .choices = cmd_modes},
     {"beyond", .help = "damage more nodes than the cluster can tolerate: it may then become "
                        "unavailable, but must never give a wrong answer"},
+    {"clock-faults", .help = "let clocks drift, jump and stop even if an engine trusts them"},
     {0},
 };
 
@@ -200,6 +201,7 @@ struct swarm_options cmd_swarm(const struct cmd_args *args)
         .nodes = (uint32_t) cmd_number(args, "nodes", 0),
         .mode = cmd_given(args, "mode") ? (int) cmd_number(args, "mode", 0) : -1,
         .beyond = cmd_given(args, "beyond"),
+        .clock_faults = cmd_given(args, "clock-faults"),
     };
 }
 
@@ -271,10 +273,10 @@ int cmd_target_of(struct cmd_target_words words, struct swarm_options swarm,
                          word);
     }
     t.engine = t.engine == NULL ? wanted : t.engine;
-    if (t.path != NULL && (t.swarm.mode >= 0 || t.swarm.beyond)) {
+    if (t.path != NULL && (t.swarm.mode >= 0 || t.swarm.beyond || t.swarm.clock_faults)) {
         return cmd_wrong(error,
-                         "--mode and --beyond only apply to a scenario generated from a "
-                         "seed; with --scenario, edit the file");
+                         "--mode, --beyond and --clock-faults only apply to a scenario generated "
+                         "from a seed; with --scenario, edit the file");
     }
     if (t.path == NULL && t.engine == &etcd_engine) {
         return cmd_wrong(error, "etcd needs a script, because a seed draws settings that it lacks");
@@ -399,5 +401,6 @@ void cmd_target_print(const struct cmd_target *target, const char *command, FILE
         (void) fprintf(out, " --mode %s", cmd_modes[target->swarm.mode]);
     }
     (void) fputs(target->swarm.beyond ? " --beyond" : "", out);
+    (void) fputs(target->swarm.clock_faults ? " --clock-faults" : "", out);
     (void) fputs(target->classic ? " --classic" : "", out);
 }

@@ -23,13 +23,24 @@ struct shrinker {
     const char *what;
 };
 
+/* Reordering is the one fault that a script can gain by saying less, such as no `reorder off`. */
+static bool reorders(const struct scenario *s)
+{
+    bool any = scenario_reorders(s, NULL);
+    for (uint32_t i = 0; i < s->steps_count; i++) {
+        any = any || (s->steps[i].kind == STEP_QUALITY && scenario_reorders(s, &s->steps[i]));
+    }
+    return any;
+}
+
 /* Takes the candidate; true: it is the best one now. */
 static bool try_take(struct shrinker *sh, struct scenario *candidate)
 {
     bool red = false;
     /* Without clients, the scenario would be void instead of green once its bug is fixed. */
     bool loses_clients = scenario_has_clients(&sh->best) && !scenario_has_clients(candidate);
-    if (sh->tries < sh->options->tries_max && !loses_clients &&
+    bool adds_fault = !reorders(&sh->best) && reorders(candidate);
+    if (sh->tries < sh->options->tries_max && !loses_clients && !adds_fault &&
         scenario_check(candidate, NULL) == OK) {
         sh->tries++;
         red = sh->options->red(sh->options->ctx, candidate);

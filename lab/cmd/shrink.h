@@ -5,7 +5,7 @@
  * clients and keys away, sets limits, speeds and weights to what is usual, and makes times round;
  * again and again, until nothing more can go without the run turning green. What is called red is
  * the caller's business: mostly that a run breaks the same property, so that the shrinking does not
- * end at another bug.
+ * end at another bug. It adds no kind of fault that the scenario lacked.
  *
  * Not the smallest there is, but nothing single can be left out of it.
  */

@@ -38,8 +38,9 @@ static void format_head(const struct sweep_options *o, char head[HEAD_LINES][LIN
         n += (size_t) snprintf(head[2] + n, LINE_MAX_BYTES - n, "%s%s", i == 0 ? "options " : ",",
                                engine_name(o->engines[i]));
     }
-    (void) snprintf(head[2] + n, LINE_MAX_BYTES - n, " from %" PRIu64 " nodes %u mode %d beyond %d",
-                    o->from, o->swarm.nodes, o->swarm.mode, o->swarm.beyond);
+    (void) snprintf(head[2] + n, LINE_MAX_BYTES - n,
+                    " from %" PRIu64 " nodes %u mode %d beyond %d%s", o->from, o->swarm.nodes,
+                    o->swarm.mode, o->swarm.beyond, o->swarm.clock_faults ? " clock-faults" : "");
 }
 
 static void write_state(const struct sweep *s, FILE *f)

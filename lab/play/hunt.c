@@ -166,6 +166,7 @@ static bool try_edit(struct search *s, struct edit edit)
 {
     const struct hunt_script *script = &s->find.script;
     struct hunt_run r;
+    ASSERT(edit.instead == NULL || strncmp(edit.instead, "run ", 4) == 0); /* It adds no fault. */
     hunt_begin(&r, !s->final);
     s->runs++;
     for (uint32_t i = 0; i < script->count && prey_of(r.play) < s->find.prey; i++) {

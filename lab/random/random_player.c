@@ -42,11 +42,11 @@ static uint32_t id_at(const struct player *p, uint32_t position)
 /* Returns the message that the step names, or NULL. If it was not sent and substitutes are allowed,
  * another message of its type on the same link takes its place: the newest one that is not newer
  * than the missing message, or else the oldest one. */
-static const struct random_packet *find_packet(const struct player *p, const struct tape_step *s)
+static struct random_packet *find_packet(const struct player *p, const struct tape_step *s)
 {
-    const struct random_packet *substitute = NULL;
+    struct random_packet *substitute = NULL;
     for (uint32_t i = 0; i < p->recorder.sent_count; i++) {
-        const struct random_packet *packet = &p->recorder.sent[i];
+        struct random_packet *packet = &p->recorder.sent[i];
         const struct message *m = packet->message;
         if (m->from != s->peer || m->to != s->node || m->type != s->message.type) {
             continue;
@@ -62,15 +62,35 @@ static const struct random_packet *find_packet(const struct player *p, const str
     return p->options.substitutes ? substitute : NULL;
 }
 
+/* Returns the tape_fault bits that the delivery of this packet implies. */
+static uint32_t faults_of(const struct recorder *r, const struct random_packet *packet)
+{
+    const struct message *m = packet->message;
+    if (packet->delivered) {
+        return TAPE_FAULT_DUPLICATE;
+    }
+    uint32_t faults = 0;
+    for (const struct random_packet *other = r->sent; other < r->sent + r->sent_count; other++) {
+        const struct message *o = other->message;
+        if (o->from == m->from && o->to == m->to && message_lane(o) == message_lane(m)) {
+            faults |= other < packet && !other->delivered ? TAPE_FAULT_GAP : 0;
+            faults |= other > packet && other->delivered ? TAPE_FAULT_REORDER : 0;
+        }
+    }
+    return faults;
+}
+
 static bool prepare_delivery(struct player *p, struct random_node *n, struct tape_step *s,
                              struct input *input)
 {
-    const struct random_packet *packet = find_packet(p, s);
+    struct random_packet *packet = find_packet(p, s);
     if (packet == NULL || !random_hears(n, packet)) {
         return false;
     }
     s->message = packet->name;
     input->packet = *packet;
+    p->recorder.tape->faults |= faults_of(&p->recorder, packet);
+    packet->delivered = true;
     input->shown.packet = &input->packet;
     return true;
 }
@@ -131,27 +151,43 @@ static bool prepare(struct player *p, struct random_node *n, struct tape_step *s
 
 /* How they happen. */
 
-static void advance_clock(struct random_world *w, struct random_node *n, struct tape_step *s,
-                          uint64_t us)
+/* Returns how far the node's clock has moved since the node last looked at it. */
+static uint64_t lag_us(const struct random_world *w, const struct random_node *n)
+{
+    return w->now_us + n->skew_us - n->engine.now_us;
+}
+
+static void tick(struct player *p, struct random_node *n)
+{
+    if (test_engine_writes(&n->engine) > 0) {
+        p->disk_delay_us[n->id - 1] += lag_us(&p->world, n);
+    }
+    (void) random_tick(&p->world, n);
+}
+
+/* On a shared clock, the waits of other nodes count towards this one. */
+static void advance_clock(struct player *p, struct random_node *n, struct tape_step *s, uint64_t us)
 {
     if (us == TAPE_UNTIL_TIMER) {
         uint64_t due_us = u64_max(consensus_deadline(n->engine.consensus), n->engine.now_us + 1);
         us = u64_min(due_us - n->engine.now_us, TIMER_WAIT_MAX_US);
     }
+    us -= u64_min(us, lag_us(&p->world, n));
     s->waited_us += us;
-    n->skew_us += us;
-    (void) random_tick(w, n);
+    *(p->from->setup.own_clocks ? &n->skew_us : &p->world.now_us) += us;
+    tick(p, n);
 }
 
-static void pass_time(struct random_world *w, struct random_node *n, struct tape_step *s)
+static void pass_time(struct player *p, struct random_node *n, struct tape_step *s)
 {
+    const struct random_world *w = &p->world;
     const uint64_t *candidacies = &w->result->events[TRACE_BECAME_CANDIDATE];
     uint64_t before = *candidacies;
     s->waited_us = 0;
-    advance_clock(w, n, s, s->wait_us);
+    advance_clock(p, n, s, s->wait_us);
     if (s->verb == TAPE_TIME_OUT) {
         for (uint32_t i = 1; i < TIMERS_MAX && *candidacies == before && random_green(w); i++) {
-            advance_clock(w, n, s, TAPE_UNTIL_TIMER);
+            advance_clock(p, n, s, TAPE_UNTIL_TIMER);
         }
     }
 }
@@ -159,15 +195,20 @@ static void pass_time(struct random_world *w, struct random_node *n, struct tape
 static void give_input(struct player *p, struct random_node *n, struct tape_step *s,
                        const struct input *input)
 {
+    /* As in a drawn run, a node looks at the clock before these inputs from outside. */
+    static const bool ticks[TAPE_VERBS] = {
+        [TAPE_DELIVER] = true,   [TAPE_PUT] = true,      [TAPE_READ] = true,
+        [TAPE_PEER_DOWN] = true, [TAPE_TRANSFER] = true, [TAPE_INSTALL_SNAPSHOT] = true,
+    };
     struct random_world *w = &p->world;
+    if (ticks[s->verb] && lag_us(w, n) > 0) {
+        tick(p, n);
+    }
     observer_turn_begins(w->checker, n->id);
     switch (s->verb) {
     case TAPE_WAIT:
     case TAPE_TIME_OUT:
-        pass_time(w, n, s);
-        if (test_engine_writes(&n->engine) > 0) {
-            p->disk_delay_us[n->id - 1] += s->waited_us;
-        }
+        pass_time(p, n, s);
         break;
     case TAPE_DELIVER:
         random_receive(w, n, &input->packet);
@@ -275,7 +316,7 @@ static void demand_progress(struct player *p)
     w->rng = p->from->setup.rng;
     uint64_t delay_us = 0;
     for (uint32_t i = 0; i < w->count; i++) {
-        delay_us = u64_max(delay_us, p->disk_delay_us[i]);
+        delay_us = u64_max(delay_us, p->disk_delay_us[i] + lag_us(w, &w->nodes[i]));
     }
     if (!random_demand_progress(&p->clients, w, DISK_DELAY_FACTOR * delay_us)) {
         w->result->violation[0] = '\0';
@@ -290,7 +331,7 @@ static void play(void *ctx)
     w->rng = setup->rng;
     w->message_bytes = setup->message_bytes;
     random_world_start(w, &setup->model, setup->nodes);
-    w->now_us = 0; /* From here on, a node's skew is its whole clock. */
+    w->now_us = 0; /* From here on, it only counts the waits on a shared clock. */
     RANDOM_FOR_EACH(w, n) {
         n->skew_us = n->engine.now_us;
         for (uint32_t i = 0; i < RANDOM_LANES; i++) {
@@ -319,6 +360,7 @@ void player_play(const struct tape *from, struct player_options options, struct 
     p.world.result = &to->result;
     to->setup = from->setup;
     to->count = 0;
+    to->faults = 0;
     to->result = (struct random_result) {0};
     to->asserted = random_guard(&p.world, play, &p);
     to->result.steps = p.world.step;

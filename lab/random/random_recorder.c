@@ -38,7 +38,8 @@ void recorder_sent(struct recorder *r, struct random_packet *packet)
     }
     packet->name = name;
     ARRAY_GROW(r->sent, r->sent_count, r->sent_capacity);
-    r->sent[r->sent_count++] = (struct random_packet) {message_copy(m), packet->incarnation, name};
+    r->sent[r->sent_count] = *packet;
+    r->sent[r->sent_count++].message = message_copy(m);
 }
 
 void recorder_input(struct recorder *r, uint32_t node, struct tape_step step)

@@ -8,6 +8,7 @@ struct random_packet {
     struct message *message;
     uint32_t incarnation;     /* The sender's, when the message left. */
     struct tape_message name; /* It is only set in a run with a recorder. */
+    bool delivered;           /* The player sets it in the recorder's copy. */
 };
 
 /* The caller sets `tape` and `names_only`, and leaves the rest zero. */

@@ -5,6 +5,9 @@
  * harder to read. It keeps results that are equally hard, too, because they often let a later edit
  * succeed. Any violation counts, since a mistake often breaks one rule sooner than another.
  *
+ * The result has no kind of fault that the run lacked, or a story would blame the wrong cause. No
+ * edit makes a new fault step or separates shared clocks, and none may add a tape_fault.
+ *
  * All its limits are counts, so a tape shrinks to the same result on any machine.
  */
 #ifndef SYNOD_LAB_RANDOM_RANDOM_SHRINK_H

@@ -3,7 +3,7 @@
  *
  * A tape has no faults of links: a message that no step delivers is lost, and one that two steps
  * deliver is duplicated. A step names its message and does not contain it, so no edit can make a
- * node get something that no node has sent. Each node has its own clock, which only its waits move.
+ * node get something that no node has sent. Only waits move a clock.
  *
  * random_recorder.h writes a tape, random_player.h plays it, random_shrink.h shortens it, and
  * random_story.h puts it into words.
@@ -79,6 +79,14 @@ struct tape_setup {
     uint32_t message_bytes; /* The limit of all nodes. With 0, each start draws its own. */
     struct rng rng;         /* The nodes' first starts draw from this generator. */
     bool demands_progress;  /* After the last step, all faults end, and R11 is checked. */
+    bool own_clocks;        /* A clock has jumped in the run. Otherwise the nodes share one. */
+};
+
+/* The faults that the deliveries of a tape imply, as bits. */
+enum tape_fault {
+    TAPE_FAULT_GAP = 1, /* A message arrives although an earlier one of its lane has not. */
+    TAPE_FAULT_REORDER = 2,
+    TAPE_FAULT_DUPLICATE = 4,
 };
 
 /* All zero is an empty tape. */
@@ -89,6 +97,7 @@ struct tape {
     uint32_t capacity;
     struct random_result result; /* What the run that wrote this tape has found. */
     bool asserted;               /* The result's violation is a failed assertion. */
+    uint32_t faults;             /* The tape_fault bits of that run. Only the player sets them. */
 };
 
 void tape_release(struct tape *t);

@@ -22,6 +22,7 @@ struct swarm_options {
     uint32_t nodes; /* 0: drawn, 1..7 */
     int mode;       /* enum scenario_mode; -1: drawn */
     bool beyond;
+    bool clock_faults; /* Even an engine that trusts clocks gets them. */
 };
 
 /* Deterministic in all arguments. The result passes scenario_check; release it. */

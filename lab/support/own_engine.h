@@ -30,6 +30,9 @@ void own_engine_add(const char *file, const struct engine_ops *ops, own_quorum_f
 /* Whether the engine came from there. */
 bool own_engine_is(const struct engine_ops *ops);
 
+/* Whether a run that begins with this engine is safe only while the clocks agree. */
+bool own_engine_needs_clocks(const struct engine_ops *ops);
+
 /* The engine of the server as which this one is judged and drawn: itself, or a Paxos. */
 uint8_t own_engine_kin(uint8_t id);
 

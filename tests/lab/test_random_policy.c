@@ -30,7 +30,7 @@ TEST(test_random_policy_breaks_no_safety_property)
     struct random_result r = {0};
     meddler.step = step_and_meddle;
     while (r.runs < RUNS) {
-        if (!random_run(&meddler, r.runs, NULL, &r)) {
+        if (!random_run((struct random_options) {.engine = &meddler}, r.runs, NULL, &r)) {
             fail_msg("%s", r.violation);
         }
     }

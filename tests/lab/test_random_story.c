@@ -30,8 +30,8 @@ TEST(test_story_a_tape_repeats_its_run)
         struct random_result plain = {0};
         struct tape recorded = {0};
         struct tape played = {0};
-        assert_true(random_run(engine, seed, NULL, &plain));
-        random_record(engine, seed, &recorded);
+        assert_true(random_run((struct random_options) {.engine = engine}, seed, NULL, &plain));
+        random_record((struct random_options) {.engine = engine}, seed, &recorded);
         player_play(&recorded, (struct player_options) {0}, &played);
         assert_memory_equal(&recorded.result, &plain, sizeof plain);
         assert_string_equal(played.result.violation, "");
@@ -51,7 +51,7 @@ TEST(test_story_edited_runs_of_a_sound_engine_stay_green)
         struct tape tape = {0};
         struct tape played = {0};
         rng_init(&rng, seed);
-        random_record(engine, seed, &tape);
+        random_record((struct random_options) {.engine = engine}, seed, &tape);
         for (uint32_t run = 0; run < EDITED_RUNS_PER_SEED; run++) {
             for (uint32_t i = 0; i < EDITS_PER_RUN; i++) {
                 shrink_edit(&tape, &rng);
@@ -142,7 +142,9 @@ static void first_story(const struct engine_ops *broken, char story[STORY_SIZE])
     char *text = NULL;
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
-    for (uint64_t seed = 1; seed <= SEEDS && !random_story(broken, seed, out); seed++) {
+    for (uint64_t seed = 1;
+         seed <= SEEDS && !random_story((struct random_options) {.engine = broken}, seed, out);
+         seed++) {
     }
     ASSERT(fclose(out) == 0);
     ASSERT(size < STORY_SIZE);
@@ -198,7 +200,7 @@ TEST(test_story_is_short_even_if_the_first_attempt_needs_all_the_work)
     struct tape tape = {0};
     for (uint64_t seed = 1; seed <= SEEDS && !(tape_red(&tape) && tape.count > 30); seed++) {
         tape_release(&recorded);
-        random_record(&broken, seed, &recorded);
+        random_record((struct random_options) {.engine = &broken}, seed, &recorded);
         player_play(&recorded, (struct player_options) {0}, &tape);
     }
     assert_true(tape_red(&tape) && tape.count > 30);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "consensus/engine.h"
 #include "kv/replica/calls/forward_queue.h"
 #include "tests/support/test.h"
 
@@ -20,8 +21,8 @@ static const char *const STEP_NAMES[] = {
 #undef X
 };
 
-static const struct swarm_options ANY = {0, -1, false};
-static const struct swarm_options BEYOND = {0, -1, true};
+static const struct swarm_options ANY = {.mode = -1};
+static const struct swarm_options BEYOND = {.mode = -1, .beyond = true};
 
 static const struct engine_ops *raft(void)
 {
@@ -91,8 +92,9 @@ TEST(test_swarm_scenarios_are_possible_and_can_be_kept)
     buf_init(&again, TEXT_MAX);
     buf_init(&error, 1024);
     for (uint64_t seed = 1; seed <= SEEDS / 4; seed++) {
-        const struct swarm_options options = {(uint32_t) (seed % (SCENARIO_NODES_MAX + 1)),
-                                              (int) (seed % 3) - 1, seed % 5 == 0};
+        const struct swarm_options options = {.nodes = (uint32_t) (seed % (SCENARIO_NODES_MAX + 1)),
+                                              .mode = (int) (seed % 3) - 1,
+                                              .beyond = seed % 5 == 0};
         struct scenario s;
         struct scenario parsed;
         swarm_scenario(raft(), seed, &options, &s);
@@ -181,8 +183,8 @@ TEST(test_swarm_old_image_is_put_back_in_calm)
 TEST(test_swarm_domains_are_independent)
 {
     for (uint64_t seed = 1; seed <= 100; seed++) {
-        const struct swarm_options three = {3, SCENARIO_SAFETY, false};
-        const struct swarm_options five = {5, SCENARIO_SAFETY, true};
+        const struct swarm_options three = {.nodes = 3, .mode = SCENARIO_SAFETY};
+        const struct swarm_options five = {.nodes = 5, .mode = SCENARIO_SAFETY, .beyond = true};
         struct scenario a;
         struct scenario b;
         swarm_scenario(raft(), seed, &three, &a);
@@ -333,4 +335,31 @@ TEST(test_swarm_gives_one_slot_to_safety_seeds_alone)
         scenario_release(&s);
     }
     assert_true(narrow > 0);
+}
+
+static uint32_t clock_steps(const struct engine_ops *engine, uint64_t seed, bool clock_faults)
+{
+    struct scenario s;
+    uint32_t count = 0;
+    swarm_scenario(engine, seed, &(struct swarm_options) {.mode = -1, .clock_faults = clock_faults},
+                   &s);
+    for (uint32_t i = 0; i < s.steps_count; i++) {
+        count += scenario_step_family(s.steps[i].kind) == FAMILY_CLOCK ? 1 : 0;
+    }
+    scenario_release(&s);
+    return count;
+}
+
+TEST(test_swarm_trusted_clocks_have_faults_only_on_request)
+{
+    struct engine_ops trusting = *raft();
+    uint32_t total = 0;
+    trusting.trusts_clocks = true;
+    for (uint64_t seed = 1; seed <= SEEDS / 4; seed++) {
+        const uint32_t usual = clock_steps(raft(), seed, false);
+        assert_int_equal(clock_steps(&trusting, seed, false), 0);
+        assert_int_equal(clock_steps(&trusting, seed, true), usual);
+        total += usual;
+    }
+    assert_true(total > 0);
 }

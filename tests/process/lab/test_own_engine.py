@@ -60,6 +60,8 @@ def test_a_red_run_leads_with_a_short_story():
                       r"See it: (\S+ frames \S+ --text) BROKEN P", text)
     assert result.returncode == 1 and found and int(found[2]) <= 10, result.stdout
     assert result.stdout.count("\n") <= SCREEN_LINES, result.stdout
+    quoted = re.search(r"^STORY .*?^  Broken: .*?$", (ROOT / "docs/learn/own-engine.md").read_text(), re.M | re.S)[0]
+    assert set(quoted.splitlines()) - set(result.stdout.splitlines()) == {"  ..."}, result.stdout
     code, text = run(*found[3].split())
     assert code == 1 and text.startswith(found[1]), text
     code, text = run(*found[4].split())

@@ -10,6 +10,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/text/url.h"
+#include "consensus/engine.h"
 #include "consensus/member_urls.h"
 #include "tools/cli/node/cli_review.h"
 #include "tools/cli/node/serve_access.h"
@@ -224,6 +225,12 @@ static int run_serve(struct cli *cli, const struct cli_args *given)
     }
     if (args.values[SERVE_LOCAL_CLUSTER].set) {
         make_log_private();
+    }
+    if (engine_trusting_clocks() != NULL) { /* A peer could change the cluster to that engine. */
+        return cli_fail(cli, CLI_LOCAL,
+                        "the engine %s of this build trusts clocks, so its reads can be stale; "
+                        "run it in synod-sim, or build synod without that change",
+                        engine_name(engine_trusting_clocks()));
     }
     int code = read_join(cli, &args, &s);
     code = code != CLI_OK ? code : serve_load(cli, &args, &s);
