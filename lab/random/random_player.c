@@ -69,8 +69,9 @@ static uint32_t faults_of(const struct recorder *r, const struct random_packet *
     if (packet->delivered) {
         return TAPE_FAULT_DUPLICATE;
     }
-    uint32_t faults = 0;
-    for (const struct random_packet *other = r->sent; other < r->sent + r->sent_count; other++) {
+    uint32_t faults = r->tape->faults & TAPE_FAULT_GAP; /* A known gap needs no search. */
+    const struct random_packet *end = r->sent + r->sent_count;
+    for (const struct random_packet *other = faults != 0 ? packet : r->sent; other < end; other++) {
         const struct message *o = other->message;
         if (o->from == m->from && o->to == m->to && message_lane(o) == message_lane(m)) {
             faults |= other < packet && !other->delivered ? TAPE_FAULT_GAP : 0;
@@ -87,9 +88,13 @@ static bool prepare_delivery(struct player *p, struct random_node *n, struct tap
     if (packet == NULL || !random_hears(n, packet)) {
         return false;
     }
+    uint32_t faults = faults_of(&p->recorder, packet);
+    if ((faults & p->options.forbidden) != 0) {
+        return false;
+    }
     s->message = packet->name;
     input->packet = *packet;
-    p->recorder.tape->faults |= faults_of(&p->recorder, packet);
+    p->recorder.tape->faults |= faults;
     packet->delivered = true;
     input->shown.packet = &input->packet;
     return true;

@@ -29,6 +29,7 @@ struct player_listener {
 struct player_options {
     /* If a step's message was not sent, it delivers another one of that type on the same link. */
     bool substitutes;
+    uint32_t forbidden; /* It leaves out a delivery that implies one of these tape_fault bits. */
     const struct player_listener *listener; /* It may be NULL. */
 };
 

@@ -89,6 +89,8 @@ def test_an_engine_is_judged_by_the_quorums_that_it_declares():
     found = re.search(r"Broken: P[16]: .*? do not meet: \{(\d \d)\} accepted .*? \{(\d \d \d)\} promised .* "
                       r"HARM This run loses an acknowledged write", text)
     assert code == 1 and found and sorted(" ".join(found.groups()).split()) == list("12345"), text
+    quoted = re.search(r"its cause:\s+```(.*?)```", (ROOT / "docs/learn/own-engine.md").read_text(), re.S)[1]
+    assert " ".join(quoted.split()) in text, text
 
 
 def test_flexible_paxos_has_faster_puts_and_is_told_the_cause_of_its_outage(tmp_path):
