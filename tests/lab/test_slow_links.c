@@ -147,14 +147,10 @@ TEST(test_slow_links_value_reaches_a_follower_at_the_speed_of_its_link)
 TEST(test_slow_links_value_arrives_in_twice_its_time_wherever_they_are)
 {
     static const struct transfer cases[] = {
-        {.lines = THIN, .node = 1},
-        {.lines = THIN, .node = 3},
-        {.lines = THIN "nodes 5", .node = 3},
-        {.lines = THIN_LEADER, .node = 1},
-        {.lines = THIN_LEADER, .node = 2},
-        {.lines = ALL_THIN, .node = 1},
-        {.lines = ALL_THIN, .node = 2},
-        {.lines = ALL_THIN "nodes 5", .node = 3},
+        {.lines = THIN, .node = 1},           {.lines = THIN, .node = 3},
+        {.lines = THIN "nodes 5", .node = 3}, {.lines = THIN_LEADER, .node = 1},
+        {.lines = THIN_LEADER, .node = 2},    {.lines = ALL_THIN, .node = 1},
+        {.lines = ALL_THIN, .node = 2},       {.lines = ALL_THIN "nodes 5", .node = 3},
     };
     for (size_t i = 0; i < 3 * ARRAY_SIZE(cases); i++) {
         const struct transfer t = cases[i / 3];

@@ -28,9 +28,9 @@ struct leader_review {
     const struct members *members;
     struct link_meter *meter;
 
-    struct link_report own; /* what this node reports about itself */
-    uint64_t busy_us;       /* how long the event loop has worked in this round of gossip */
-    uint64_t commit;        /* the commit index in the previous round */
+    struct link_report own;      /* what this node reports about itself */
+    uint64_t busy_us;            /* how long the event loop has worked in this round of gossip */
+    uint64_t commit;             /* the commit index in the previous round */
     uint64_t awaited[NODES_MAX]; /* by peer.slot: patience ends once it has applied this index */
 
     /* The evidence against this leader. Each time grows in a round in which its condition holds,
