@@ -81,7 +81,8 @@ class Burst:
             self.closed = True
 
     def queue_requests(self):
-        for stream, rest in list(self.unsent.items()):
+        for stream in list(self.unsent):
+            rest = self.unsent[stream]
             while (size := min(len(rest), 16384, self.credit[0], self.initial_window + self.credit[stream])) > 0:
                 self.output += frame(DATA, END_STREAM * (size == len(rest)), stream, rest[:size])
                 self.credit.subtract({0: size, stream: size})
