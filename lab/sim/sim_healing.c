@@ -102,18 +102,22 @@ static bool must_heal(const struct node *n)
     }
 }
 
-/* Whether no link loses or delays messages, and no disk is slow. */
+/* Whether no link loses or delays messages, and no disk or scrub is slow. */
 static bool is_calm(const struct sim *sim)
 {
     const struct scenario *s = sim->scenario;
     for (uint32_t a = 1; a <= s->nodes; a++) {
+        const struct node *n = &sim->nodes[a];
+        if (n->factor > 1 || n->delay_us > 0 || n->scrubber.slowed) {
+            return false;
+        }
         for (uint32_t b = 1; b <= s->nodes; b++) {
             const struct link_state *link = &sim->links[a][b].state;
             const bool loses =
                 link->cut || link->loss_permyriad != 0 || link->mtu != 0 || link->blackhole;
             const bool delays = link->clog_until_us > sim->now_us ||
                                 link->delay.max > s->options[OPTION_ELECTION] / 4;
-            if (loses || delays || sim->nodes[a].factor > 1 || sim->nodes[a].delay_us > 0) {
+            if (loses || delays) {
                 return false;
             }
         }

@@ -187,6 +187,7 @@ void sim_rot_scrubbed(struct sim *sim, struct node *n)
     const uint64_t now_us = sim_node_local(sim, n);
     c->due_us = now_us + (doubt->since_us != 0 ? heal_doubt_pause_us(doubt, now_us) : LOOK_US);
     c->began_us = 0;
+    c->slowed = false;
     sim_node_leave(sim, n);
 }
 
@@ -265,6 +266,7 @@ void sim_rot_turn(struct sim *sim, struct node *n)
     if (c->began_us == 0 && (wanted != 0 || (sim->troubles && now_us >= c->due_us))) {
         c->began_us = now_us;
         c->wanted = wanted;
+        c->slowed = n->factor > 1;
         sim_io_scrub(sim, n);
     }
     if (replica_disk_order(n->replica) != DISK_HEAL || n->shutdown.begun) {
