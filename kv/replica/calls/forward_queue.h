@@ -11,9 +11,9 @@
  * given to such an engine, and withdraws it when it expires or is applied.
  *
  * A node of Basic Paxos finds out that it is slow while its accept is still on the link, and the
- * others then close that slot without it. A forward would have to wait behind the accept. So a
- * large batch is not sent again, and the proxy takes it from the accept. If that fails, the
- * origin's probe finds the loss.
+ * others then close that slot without it. A forward would have to wait behind the accept. So
+ * while the proxy reports that bytes are arriving, a large batch is not sent again, and the proxy
+ * takes it from the accept. If that fails, the origin's probe finds the loss.
  */
 #ifndef SYNOD_KV_REPLICA_CALLS_FORWARD_QUEUE_H
 #define SYNOD_KV_REPLICA_CALLS_FORWARD_QUEUE_H

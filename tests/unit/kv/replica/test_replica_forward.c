@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "consensus/flow.h"
+#include "kv/replica/replica_internal.h"
 #include "kv/replica/replica_link.h"
 #include "kv/state/session/session.h"
 #include "lab/support/api_make.h"
@@ -261,6 +262,22 @@ TEST(test_forward_leaderless_engine_gets_a_batch_only_once)
     assert_ok(put_large(1));
     node_pass(10 * node.options.retry_us);
     assert_int_equal(node.engine.proposed_count, 1);
+}
+
+TEST(test_forward_large_batch_goes_to_a_new_proxy_unless_bytes_are_arriving_there)
+{
+    for (int receiving = 0; receiving <= 1; receiving++) {
+        node_make(&scripted_leaderless_ops, 3);
+        node_start();
+        node_lead(0);
+        assert_ok(put_large(1));
+        members_peer(&node.replica->members, LEADER)->receiving = receiving;
+        node.engine.full = true;
+        node_lead(LEADER);
+        node_turn();
+        assert_int_equal(node.engine.withdrawn, 1);
+        assert_int_equal(forwarded() == NULL, receiving);
+    }
 }
 
 /* Back-pressure. */
