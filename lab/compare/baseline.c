@@ -7,6 +7,7 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include <jansson.h>
 
@@ -17,6 +18,7 @@
 #include "lab/compare/situation.h"
 #include "lab/real/process.h"
 #include "lab/scenario/scenario_hint.h"
+#include "lab/scenario/series/series.h"
 #include "lab/scenario/timing/timing.h"
 
 #define SAMPLE_MAX 1e15
@@ -104,13 +106,26 @@ static bool is_timed_alike(const struct scenario *a, const struct scenario *b)
     return memcmp(&x, &y, sizeof x) == 0;
 }
 
+static bool is_pipe(const char *word)
+{
+    struct stat status;
+    char *file = series_file(word);
+    const bool is_fifo = stat(file, &status) == 0 && S_ISFIFO(status.st_mode);
+    free(file);
+    return is_fifo;
+}
+
 int baseline_keep_timing(const struct compare_options *o, struct compare_script *s,
                          struct buf *error)
 {
     struct scenario saved;
     int err = OK;
-    if (parse_saved(o, s, &saved) && !is_timed_alike(&saved, &s->scenario) &&
-        !scenario_has_timing(&s->scenario)) {
+    const bool differs = parse_saved(o, s, &saved) && !is_timed_alike(&saved, &s->scenario) &&
+                         !scenario_has_timing(&s->scenario);
+    if (differs && is_pipe(s->path)) {
+        err = TEXT_FAIL(error, ERR_INVALID, "%s: to change its timeouts, give a file, not a pipe",
+                        s->path);
+    } else if (differs) {
         struct buf line;
         buf_init(&line, SIZE_MAX / 2);
         timing_print(&saved, &line);
@@ -134,8 +149,9 @@ static void add_change(const struct scenario *saved, const struct scenario *now,
     scenario_print_option(now, option, out);
 }
 
-void baseline_changes(const struct compare_options *o, const struct compare_script *s,
-                      struct buf *out)
+/* Fills an empty buffer with the options that differ from the saved ones, with both values. */
+static void list_changes(const struct compare_options *o, const struct compare_script *s,
+                         struct buf *out)
 {
     struct scenario saved;
     const bool is_sound = parse_saved(o, s, &saved);
@@ -367,10 +383,10 @@ void baseline_note_options(const struct compare_options *o, struct buf *out)
     bool is_common = true;
     buf_init(&first, SIZE_MAX / 2);
     buf_init(&own, SIZE_MAX / 2);
-    baseline_changes(o, o->scripts, &first);
+    list_changes(o, o->scripts, &first);
     for (const struct compare_script *s = o->scripts; s < o->scripts + o->scripts_count; s++) {
         buf_clear(&own);
-        baseline_changes(o, s, &own);
+        list_changes(o, s, &own);
         is_common = is_common && bytes_equal(buf_bytes(&own), buf_bytes(&first));
         if (own.size > 0) {
             text_add(out, "%sOptions changed in %s: %.*s.", out->size > 0 ? " " : "", s->name,

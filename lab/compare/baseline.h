@@ -16,7 +16,8 @@ enum { BASELINE_RULES = 2 };
 extern const struct engine_ops baseline_engine;
 
 /* If the script's options give it another timing (timing.h) than o->baseline had, reads the script
- * again with the saved timing, and adds that to its path. Errors: those of scenario_load. */
+ * again with the saved timing, and adds that to its path. Errors: those of scenario_load, and
+ * ERR_INVALID for a pipe. */
 MUST_USE int baseline_keep_timing(const struct compare_options *o, struct compare_script *s,
                                   struct buf *error);
 
@@ -30,10 +31,6 @@ void baseline_trial(const struct compare_options *o, const struct compare_script
 
 /* Rounds the measures of a fresh trial as JSON does, so that equal runs show no difference. */
 void baseline_round(struct measured *m);
-
-/* Fills an empty buffer with the options that differ from the saved ones, with both values. */
-void baseline_changes(const struct compare_options *o, const struct compare_script *s,
-                      struct buf *out);
 
 /* Fills an empty buffer with each script's changed options, or only once if all have the same. */
 void baseline_note_options(const struct compare_options *o, struct buf *out);

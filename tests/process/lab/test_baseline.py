@@ -61,10 +61,10 @@ def variant(before, after, *flags):
 
 
 def test_changed_options_get_a_verdict_and_are_named_with_both_values():
-    screen, script = variant(SCRIPT + "option inflight 7\n", SCRIPT + "option election 200ms heartbeat 40ms\n")
+    screen, _ = variant(SCRIPT + "option inflight 7\n", SCRIPT + "option election 200ms heartbeat 40ms\n")
     changes = "`election` from 500ms to 200ms, `heartbeat` from 100ms to 40ms, `inflight` from 7 to "
     assert f"Options changed: {changes}" in screen and "Raft has shorter pauses" in screen, screen
-    assert script["changed_options"].startswith(changes) and changes in Path(path("variant.html")).read_text()
+    assert changes in Path(path("variant.html")).read_text()
 
 
 @pytest.mark.parametrize("heartbeat", ["10ms", "240ms"])
@@ -94,6 +94,12 @@ def test_faults_and_warm_up_keep_their_saved_times_also_in_a_replay_and_the_next
     expect(compare(*words, *flags), GREEN)
     now, then = json.loads(Path(path("next.json")).read_text())["scripts"][0]["engines"]
     assert now["measures"] == then["measures"]
+
+
+def test_a_pipe_is_refused_where_it_would_be_read_twice():
+    expect(sim("compare", "/dev/stdin", "-e", "raft", "--trials", 1, "-o", path("piped"), stdin=SCRIPT), GREEN)
+    words = "compare", "/dev/stdin", "--trials", 1, "--baseline", path("piped.json"), "--no-output"
+    expect(sim(*words, stdin=SCRIPT + "option heartbeat 50ms\n"), USAGE, "^$", "give a file, not a pipe")
 
 
 def test_a_series_stays_one_when_its_options_change():

@@ -30,9 +30,9 @@ def write(name, text):
     return path(name)
 
 
-def sim(*args, timeout=800):
+def sim(*args, timeout=800, stdin=None):
     return subprocess.run([SIM, *map(str, args)], capture_output=True, text=True, timeout=timeout,
-                          cwd=work)
+                          cwd=work, input=stdin)
 
 
 def expect(result, code, out=None, err=None):
