@@ -306,6 +306,17 @@ TEST(test_links_card_limits_what_a_leader_sends_to_all_followers)
                     ALLOWED);
 }
 
+TEST(test_links_card_takes_back_the_share_of_a_link_that_sends_only_heartbeats)
+{
+    enum { ALLOWED = 3 * 16 }; /* The card sends 16 values a second. */
+    struct run_result r;
+    run_raft("clients 1 keys 100 think 0 value 64KiB sticky leader\nmix put 1\n"
+             "network card 1MiB\nat 100ms pause follower for 5s",
+             &r);
+    assert_false(r.red);
+    assert_in_range(r.length_counts[COUNT_WRITES_OK], ALLOWED * 3 / 4, ALLOWED);
+}
+
 TEST(test_links_lost_packet_delays_a_tcp_stream_and_no_engine_sends_it_again)
 {
     struct run_result r;
