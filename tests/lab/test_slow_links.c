@@ -188,6 +188,12 @@ TEST(test_slow_links_snapshot_stays_with_the_second_sender)
     }
 }
 
+TEST(test_slow_links_snapshot_stays_with_the_fourth_of_many_slow_senders)
+{
+    const struct transfer t = {.lines = ALL_THIN AWAY TRIMS "nodes 7", .early = true};
+    assert_int_equal(expect_crossings("raft", t, 1).result.marks[MARK_SNAPSHOT_SENDER_LOST], 3);
+}
+
 TEST(test_slow_links_snapshot_comes_from_the_peer_with_the_fast_link)
 {
     for (size_t i = 0; i < 2 * ARRAY_SIZE(ENGINES); i++) {

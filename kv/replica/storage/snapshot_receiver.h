@@ -7,8 +7,9 @@
  * Chunks arrive ahead of the disk, and wait in a ring. After each write, and after the pause that
  * the throttle demands, the node tells the sender how far it is; that opens the sender's window.
  * If the next chunk is late, the node sends a probe, whose answer shows which chunks are lost.
- * The node turns to another peer if the chunk is very late. Once each peer has had its turn, it
- * waits while the sender's bytes arrive, unless the answer to a probe shows that no chunk was sent.
+ * The node turns to another peer if the chunk is very late. At the last peer, or from the fourth
+ * on, it waits while the sender's bytes arrive, unless the answer to a probe shows that no chunk
+ * was sent.
  *
  * The node votes, accepts and applies as before until the snapshot is complete and durable in the
  * staging database. Then the work on the old state runs out, and one write of the log switches to
