@@ -40,6 +40,12 @@ static int admit_request(struct replica *r, uint64_t id, size_t bytes, struct re
     return admit_as(r, id, bytes, room, how.may_wait, serializable);
 }
 
+static int no_room_now(struct replica *r, struct replica_admission how)
+{
+    r->calls.refused += !how.may_wait;
+    return how.may_wait ? ERR_AGAIN : ERR_TOO_MANY_REQUESTS;
+}
+
 int replica_write(struct replica *r, const struct replica_write_args *args)
 {
     ASSERT(request_is_command(args->tag));
@@ -54,8 +60,7 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
         return err;
     }
     if (args->session == 0 && write_queue_full(&r->writes)) {
-        r->calls.refused += !args->admission.may_wait;
-        return args->admission.may_wait ? ERR_AGAIN : ERR_TOO_MANY_REQUESTS;
+        return no_room_now(r, args->admission);
     }
     struct replica_write_args logged = *args;
     logged.dated =
@@ -63,7 +68,12 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     struct blob *grant = NULL;
     bool too_new = !members_format_allows(&r->members, args->tag);
     bool no_space = !too_new && space_monitor_refuses(&r->space, args);
-    bool too_large = !too_new && !no_space && !memory_monitor_admit(&r->memory, args);
+    uint64_t growth = 0;
+    err = too_new || no_space ? OK : memory_monitor_admit(&r->memory, args, &growth);
+    if (err == ERR_AGAIN) {
+        return no_room_now(r, args->admission);
+    }
+    bool too_large = err != OK;
     if (too_new || no_space || too_large) {
         if (args->session == 0) {
             return too_new ? ERR_FORMAT_OLD : no_space ? ERR_NO_SPACE_QUOTA : ERR_TOO_LARGE;
@@ -79,6 +89,7 @@ int replica_write(struct replica *r, const struct replica_write_args *args)
     struct call *call = call_table_open(&r->calls, args->call, CALL_WRITE, args->deadline_us);
     call->too_large = too_large;
     write_queue_add(&r->writes, call, &logged);
+    write_queue_count_growth(&r->writes, call, growth);
     blob_unref(grant);
     return OK;
 }

@@ -162,8 +162,9 @@ uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes r
 
 /* The largest lease that gains keys, and what those add to its expiry. */
 struct growth {
-    const struct lease *lease;
+    const struct lease *lease; /* NULL if this node has not applied the grant yet */
     uint64_t bytes;
+    uint64_t added; /* to the expiries of all leases */
 };
 
 static uint64_t growth_total(struct growth g)
@@ -173,19 +174,20 @@ static uint64_t growth_total(struct growth g)
 
 static struct growth growth_of_put(const struct state *s, const Api__PutRequest *r)
 {
-    const struct lease *lease = r->lease == 0 ? NULL : lease_find(s->leases, r->lease);
     struct index_item old;
-    if (lease == NULL || (index_get(s->mvcc->index, PB_BYTES(r->key), INDEX_LATEST, &old) &&
+    if (r->lease == 0 || (index_get(s->mvcc->index, PB_BYTES(r->key), INDEX_LATEST, &old) &&
                           old.lease == r->lease)) {
         return (struct growth) {};
     }
-    return (struct growth) {lease, TOMBSTONE_BYTES + r->key.len};
+    const uint64_t bytes = TOMBSTONE_BYTES + r->key.len;
+    return (struct growth) {lease_find(s->leases, r->lease), bytes, bytes};
 }
 
 /* The recursion is as deep as transactions nest, which mvcc_check_txn bounds. */
 static struct growth growth_of_txn(const struct state *s, const Api__TxnRequest *txn)
 {
     struct growth branches[2] = {};
+    uint64_t added[2] = {};
     for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
         const bool success = i < txn->n_success;
         const Api__RequestOp *op = success ? txn->success[i] : txn->failure[i - txn->n_success];
@@ -196,24 +198,31 @@ static struct growth growth_of_txn(const struct state *s, const Api__TxnRequest 
         } else if (op->request_case == API__REQUEST_OP__REQUEST_REQUEST_TXN) {
             one = growth_of_txn(s, op->request_txn);
         }
+        added[success] += one.added;
         if (one.lease == all->lease) {
             all->bytes += one.bytes;
         } else if (growth_total(one) > growth_total(*all)) {
             *all = one;
         }
     }
-    return branches[growth_total(branches[1]) > growth_total(branches[0])];
+    struct growth larger = branches[growth_total(branches[1]) > growth_total(branches[0])];
+    larger.added = u64_max(added[0], added[1]);
+    return larger;
 }
 
-bool footprint_overfills_lease(const struct state *s, uint8_t tag, struct bytes request,
-                               uint64_t max)
+struct lease_growth footprint_of_growth(const struct state *s, uint8_t tag, struct bytes request,
+                                        uint64_t room)
 {
+    if (tag != TAG_PUT && tag != TAG_TXN) {
+        return (struct lease_growth) {};
+    }
     const struct leases *t = s->leases;
-    const uint64_t keys = u64_min(t->keys_count, t->peak_count) + 1 +
-                          (tag == TAG_TXN ? request.size / PUT_BYTES_MIN : 0);
-    if ((tag != TAG_PUT && tag != TAG_TXN) ||
-        t->peak_bytes + request.size + keys * TOMBSTONE_BYTES <= max) {
-        return false; /* the usual case, which needs no decoding */
+    const uint64_t largest =
+        t->peak_bytes + u64_min(t->keys_count, t->peak_count) * TOMBSTONE_BYTES;
+    const uint64_t keys = 1 + (tag == TAG_TXN ? request.size / PUT_BYTES_MIN : 0);
+    const uint64_t bound = request.size + keys * TOMBSTONE_BYTES;
+    if (largest + 2 * bound <= room) { /* the usual case, which needs no decoding */
+        return (struct lease_growth) {.expiry = largest + bound, .added = bound};
     }
     struct arena arena;
     struct request decoded;
@@ -224,7 +233,7 @@ bool footprint_overfills_lease(const struct state *s, uint8_t tag, struct bytes 
         growth = tag == TAG_PUT ? growth_of_put(s, message) : growth_of_txn(s, message);
     }
     arena_release(&arena);
-    return growth_total(growth) > max;
+    return (struct lease_growth) {.expiry = growth_total(growth), .added = growth.added};
 }
 
 /* The results of writes. */

@@ -31,10 +31,16 @@ bool footprint_may_rewrite(uint8_t tag, struct bytes request);
  * transaction counts with its larger branch. Each range takes logarithmic time. */
 uint64_t footprint_of_command(const struct state *s, uint8_t tag, struct bytes request);
 
-/* Whether a command would add keys to a lease, whose expiry then needs more than `max`. Only the
- * largest lease that gains keys is judged, and a transaction counts with its larger branch. */
-bool footprint_overfills_lease(const struct state *s, uint8_t tag, struct bytes request,
-                               uint64_t max);
+/* Both are 0 for a command that adds no key to a lease. */
+struct lease_growth {
+    uint64_t expiry; /* what the expiry of the largest lease that gains keys needs afterwards */
+    uint64_t added;  /* what the command adds to the expiries of all leases */
+};
+
+/* A transaction counts with its larger branch. If `room` would hold any lease and twice the keys
+ * that a request of this size can have, this returns upper bounds, which need no decoding. */
+struct lease_growth footprint_of_growth(const struct state *s, uint8_t tag, struct bytes request,
+                                        uint64_t room);
 
 /* Returns what the result of a decoded command may take without its values, whatever the state is
  * when it is applied. That is 0 if the command returns no records. */

@@ -61,15 +61,29 @@ bool memory_monitor_full(const struct memory_monitor *m, bool alarm)
     return max != 0 && m->state_bytes >= (alarm ? max / 100 * CLEAR_PERCENT : max);
 }
 
-bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_args *args)
+/* Writes in flight may fail, or go to other leases, so they make a put wait but never refuse it. */
+static int admit_growth(struct memory_monitor *m, const struct replica_write_args *args,
+                        uint64_t max, uint64_t *ret_growth)
+{
+    const uint64_t in_flight = m->writes->lease_growth;
+    /* Upper bounds take at most half of the room, so they never make a small lease wait. */
+    const struct lease_growth growth = footprint_of_growth(m->ctx->state, args->tag, args->request,
+                                                           max - u64_min(max, 2 * in_flight));
+    if (growth.expiry > max) {
+        context_mark(m->ctx, MARK_MEMORY_LEASE_FULL);
+        return ERR_TOO_LARGE;
+    }
+    if (growth.added > 0 && growth.expiry + in_flight > max) {
+        return ERR_AGAIN;
+    }
+    *ret_growth = growth.added;
+    return OK;
+}
+
+static bool admit_changes(struct memory_monitor *m, const struct replica_write_args *args,
+                          uint64_t limit)
 {
     const bool is_put = args->tag == TAG_PUT;
-    const uint64_t limit = lowest_limit(m);
-    if (limit != UINT64_MAX && footprint_overfills_lease(m->ctx->state, args->tag, args->request,
-                                                         memory_plan_changes_max(limit))) {
-        context_mark(m->ctx, MARK_MEMORY_LEASE_FULL);
-        return false;
-    }
     if (is_put && !footprint_may_rewrite(args->tag, args->request)) {
         return true;
     }
@@ -88,6 +102,24 @@ bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_a
         m->batch_bytes = bytes;
     }
     return true;
+}
+
+int memory_monitor_admit(struct memory_monitor *m, const struct replica_write_args *args,
+                         uint64_t *ret_growth)
+{
+    const uint64_t limit = lowest_limit(m);
+    uint64_t growth = 0;
+    if (limit != UINT64_MAX) {
+        const int err = admit_growth(m, args, memory_plan_changes_max(limit), &growth);
+        if (err != OK) {
+            return err;
+        }
+    }
+    if (!admit_changes(m, args, limit)) {
+        return ERR_TOO_LARGE;
+    }
+    *ret_growth = growth;
+    return OK;
 }
 
 /* Whether the slot has a value of this ballot, so that the sender's commit index will settle it. */

@@ -36,9 +36,11 @@ uint64_t memory_monitor_state_max(const struct memory_monitor *m);
 /* Whether memory is full. Under an alarm, it stays so until the state is clearly smaller. */
 bool memory_monitor_full(const struct memory_monitor *m, bool alarm);
 
-/* Whether every member has the memory for the deletes of this write, which is queued next, and for
- * the later expiry of a lease that gets keys from it. */
-bool memory_monitor_admit(struct memory_monitor *m, const struct replica_write_args *args);
+/* Checks that every member has the memory for the deletes of this write, which is queued next, and
+ * for the later expiry of a lease that gets keys from it. `ret_growth` is for
+ * write_queue_count_growth. Errors: ERR_TOO_LARGE, ERR_AGAIN (it depends on writes in flight). */
+MUST_USE int memory_monitor_admit(struct memory_monitor *m, const struct replica_write_args *args,
+                                  uint64_t *ret_growth);
 /* Whether the log lacks the memory for the entries that this message brings for it. */
 bool memory_monitor_drops(const struct memory_monitor *m, const struct peer *from,
                           const struct message *message);

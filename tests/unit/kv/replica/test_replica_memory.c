@@ -190,6 +190,57 @@ TEST(test_replica_memory_only_a_put_that_makes_a_lease_too_large_is_refused)
     assert_int_equal(node_status().keys, 2);
 }
 
+static int offer_patiently(const void *message)
+{
+    static uint64_t call = 1 << 20;
+    return node_write((struct replica_write_args) {.call = ++call,
+                                                   .deadline_us = UINT64_MAX,
+                                                   .admission.may_wait = true},
+                      message);
+}
+
+TEST(test_replica_memory_put_waits_while_writes_in_flight_may_fill_its_lease)
+{
+    enum { FITTING = LIMIT / 10 / KEY_SIZE };
+    start_with_lease(0);
+    for (int i = 0; i < FITTING - 1; i++) {
+        assert_ok(offer_patiently(LEASED(i)));
+    }
+    assert_ok(offer_patiently(LEASED(0)));
+    assert_int_equal(offer_patiently(LEASED(30)), ERR_AGAIN);
+    assert_int_equal(offer(LEASED(30), 0), ERR_TOO_MANY_REQUESTS);
+    assert_ok(offer_patiently(API_PUT(large_key(31), "")));
+    choose_all();
+    assert_ok(offer_patiently(LEASED(30))); /* one put has added no key */
+    assert_ok(offer_patiently(LEASED(1)));
+    assert_int_equal(offer_patiently(LEASED(32)), ERR_AGAIN);
+    choose_all();
+    assert_int_equal(offer_patiently(LEASED(32)), ERR_TOO_LARGE);
+}
+
+TEST(test_replica_memory_writes_in_flight_count_for_each_lease_even_before_its_grant)
+{
+    enum { FITTING = LIMIT / 10 / KEY_SIZE };
+    start_with_lease(FITTING - 2);
+    assert_ok(offer(API_GRANT(LEASE + 1, 1000), 0));
+    Api__RequestOp *other = API_OP(API_PUT(large_key(30), "", .lease = LEASE + 1));
+    assert_ok(offer_patiently(API_TXN(API_THEN(API_OP(LEASED(31)), other))));
+    for (int i = 0; i < FITTING - 2; i++) {
+        assert_ok(offer_patiently(API_PUT(large_key(i), "", .lease = LEASE + 1)));
+    }
+    assert_int_equal(offer_patiently(API_PUT(large_key(32), "", .lease = LEASE + 1)), ERR_AGAIN);
+}
+
+TEST(test_replica_memory_plain_writes_in_flight_hold_up_no_small_lease)
+{
+    start_with_lease(0);
+    for (int i = 0; i < 200; i++) {
+        const struct bytes value = bytes_of(large_key(0).data, i < 100 ? 2000 : 200);
+        assert_ok(offer_patiently(API_TXN(API_THEN(API_OP(API_PUT("a", value))))));
+    }
+    assert_ok(offer_patiently(LEASED(0)));
+}
+
 TEST(test_replica_memory_lease_that_is_too_large_already_keeps_working)
 {
     start_with_lease(30);
