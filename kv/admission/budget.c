@@ -8,6 +8,7 @@
 
 enum {
     AMPLE_BYTES = 256 << 20, /* the default total */
+    USUAL_WINDOW = 1 << 20,  /* the default of limits.window_bytes */
     FEW_CONNECTIONS = 16,
 };
 
@@ -30,6 +31,9 @@ struct budget budget_plan(size_t total)
 
 uint32_t budget_window(const struct budget *b, uint32_t window, uint64_t connections)
 {
+    if (window != USUAL_WINDOW) {
+        return window; /* The operator has chosen it, as for a long round trip. */
+    }
     const uint64_t total =
         b->total * FEW_CONNECTIONS / u64_min(u64_max(connections, 1), FEW_CONNECTIONS);
     return (uint32_t) (window * u64_min(total, AMPLE_BYTES) / AMPLE_BYTES);

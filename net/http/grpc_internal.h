@@ -198,6 +198,9 @@ static inline bool grpc_is_narrow(const struct grpc *g)
     return g->rationed || g->defers != NULL;
 }
 
+/* A large message of this size begins. */
+void grpc_window_fit(struct grpc *g, uint32_t size);
+
 /* So many bytes of the call's DATA have been handled. */
 void grpc_window_used(struct grpc *g, struct grpc_call *call, size_t size);
 /* The call's large message is complete, or dropped. */

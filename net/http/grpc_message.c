@@ -58,6 +58,7 @@ static bool message_begin(struct grpc *g, struct grpc_call *call)
     call->message_size = 0;
     if (size >= GRPC_RATION && g->server) {
         list_push_back(&g->ungranted, &call->ungranted);
+        grpc_window_fit(g, size);
     }
     return true;
 }

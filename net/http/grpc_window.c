@@ -16,9 +16,11 @@ enum {
     WIDE_WINDOW_MAX = 1 << 29, /* It leaves room for what a single stream gets on top. */
 };
 
+/* The user pointer of a plain HTTP request, which never begins, has another type. */
 static bool is_deferred(const struct grpc *g, const struct grpc_call *call)
 {
-    return g->defers != NULL && call->user != NULL && !call->granted && g->defers(call->user);
+    const bool has_user = call->begun && call->user != NULL;
+    return g->defers != NULL && has_user && !call->granted && g->defers(call->user);
 }
 
 static void renew(struct grpc *g, struct grpc_call *call)
@@ -42,6 +44,17 @@ void grpc_window_used(struct grpc *g, struct grpc_call *call, size_t size)
     grpc_expect(g, nghttp2_session_consume_connection(g->session, size));
     call->unconsumed += call->http == NULL ? size : 0; /* http2_body_taken counts the others. */
     renew(g, call);
+}
+
+/* A message that is larger than the connection's window would need many round trips. */
+void grpc_window_fit(struct grpc *g, uint32_t size)
+{
+    const int32_t wanted = (int32_t) u64_min(size, g->limits.window);
+    nghttp2_session *session = g->session;
+    if (!grpc_is_narrow(g) && wanted > nghttp2_session_get_effective_local_window_size(session)) {
+        grpc_expect(g,
+                    nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0, wanted));
+    }
 }
 
 void grpc_window_message_end(struct grpc *g, struct grpc_call *call)

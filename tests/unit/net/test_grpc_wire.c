@@ -196,6 +196,34 @@ static void raw_request(struct raw *r, const char *const *changes, struct bytes 
     assert_true(nghttp2_submit_request(r->session, NULL, nva, count, &provider, NULL) > 0);
 }
 
+/* Returns the window that the connection has once a message of this size has begun. */
+static int32_t window_after_prefix(uint32_t size, bool rationed)
+{
+    const uint8_t prefix[] = {0, 0, (uint8_t) (size >> 16), 0, 0};
+    struct raw r;
+    struct grpc_limits limits;
+    raw_init(&r, MODE_ECHO);
+    end_release(&r.server);
+    const struct grpc_callbacks callbacks = end_init(&r.server);
+    grpc_limits_init(&limits);
+    limits.window_cut = limits.window;
+    assert_ok(grpc_new_server(&callbacks, &limits, &r.server.g));
+    (void) grpc_ration(r.server.g, rationed);
+    r.half_open = true;
+    raw_request(&r, NULL, bytes_of(prefix, sizeof prefix));
+    assert_ok(raw_run(&r));
+    const int32_t window = nghttp2_session_get_remote_window_size(r.session);
+    raw_release(&r);
+    return window + (int32_t) sizeof prefix;
+}
+
+TEST(test_grpc_wire_cut_window_grows_for_a_large_message_unless_memory_is_scarce)
+{
+    assert_int_equal(window_after_prefix(1 << 18, false), 1 << 18);
+    assert_int_equal(window_after_prefix(1 << 21, false), 1 << 20);
+    assert_int_equal(window_after_prefix(1 << 18, true), 65535);
+}
+
 struct refusal {
     const char *changes[3];
     const char *http_status;

@@ -192,4 +192,5 @@ TEST(test_result_gate_held_writes_have_room_for_the_windows_of_many_connections)
     assert_in_range(windows, 1, small.held / 4 * 3);
     assert_int_equal(budget_window(&small, WINDOW, 1), WINDOW);
     assert_int_equal(budget_window(&ample, WINDOW, 4096), WINDOW);
+    assert_int_equal(budget_window(&small, 2 * WINDOW, 4096), 2 * WINDOW);
 }
