@@ -18,7 +18,7 @@ struct handshake {
     struct reconfig *reconfig;
 
     /* What the answer to the last hello depends on. */
-    uint32_t dialler_known; /* the number of its sender's membership, or UINT32_MAX */
+    uint32_t dialler_known;     /* the number of its sender's membership, or UINT32_MAX */
     enum claim_verdict verdict; /* on its join request */
 };
 

@@ -26,8 +26,8 @@ enum txn_variant : uint8_t { TXN_WRITE, TXN_READ, TXN_SWAP, TXN_VARIANTS };
 struct run_op {
     enum scenario_op_kind kind;
     enum txn_variant variant; /* of a TXN */
-    bool final;      /* one of the reads of the end */
-    bool unknown;    /* a write that may have been applied, or may yet be */
+    bool final;               /* one of the reads of the end */
+    bool unknown;             /* a write that may have been applied, or may yet be */
     struct run_key key;
     uint32_t attempts;
     uint64_t value;         /* numbers of the values it writes: this and, for TXN, the next */

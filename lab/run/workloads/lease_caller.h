@@ -19,7 +19,7 @@ struct lease_caller {
     uint32_t number;
     uint64_t wake_us;
     int64_t mods[HOLDER_KEYS]; /* the mod revisions of its keys, as last seen */
-    enum request_tag tag; /* the tag of the open call; 0: there is none */
+    enum request_tag tag;      /* the tag of the open call; 0: there is none */
     struct run_key key;        /* the key that the call attaches */
     uint64_t put;              /* the number of the value that the call attaches */
     struct witness heard;      /* the answer to its last call, which the holder enters */
