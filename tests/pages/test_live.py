@@ -458,7 +458,7 @@ def test_the_grid_shows_promises_and_the_page_explains_a_high_ballot():
         with put_in_flight(c[1], "c", "3"), live(c, 1, DESK) as page:
             page.expected = DEAD_NODE
             page.find("#grid td.open", "promised")
-            assert re.fullmatch(r"b\d{4}\.1 promised", grid(page)[-1][1]) and grid(page)[0][3] == "n3 unreachable"
+            assert re.fullmatch(r"b1\d\d\.1 promised", grid(page)[-1][1]) and grid(page)[0][3] == "n3 unreachable"
             page.find("#ballots", "A node that restarts skips")
 
 
@@ -577,6 +577,10 @@ def test_who_listens_in_the_place_of_a_dead_member_gets_no_password_and_no_token
         with urllib.request.urlopen(f"http://{c[3].endpoint}/v3/live/look", b"{}") as answer:
             stolen = json.load(answer)
         stolen["known"]["number"] = 99  # so it is the best witness
+        # The real nodes deny their links to it, so it claims to be a quorum by itself.
+        stolen["known"]["leader"] = 3
+        for member in stolen["known"]["members"][:2]:
+            member["suffrage"] = "LEARNER"
         stolen["status"]["synod_version"] = "forged"
         c.command("stop", "n3")
         with http.server.ThreadingHTTPServer(("127.0.0.1", c[3].client_port), Impostor) as server:

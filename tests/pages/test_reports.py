@@ -234,7 +234,8 @@ def test_the_standard_comparison_opens_with_its_verdict():
 
 
 def test_a_series_opens_with_plots_of_the_numbers_in_its_table():
-    lines = "length 3s warm-up 2s\nclients 1 sticky leader\nmix put 1\nnetwork delay {1,40,2,5,10}ms\n"
+    lines = "length 3s warm-up 2s\nclients 1\nmix put 1\nnetwork delay {1,40,2,5,10}ms\n"
+    lines += "option reserve-promises off\n"  # With one sync, Basic Paxos ties with Raft at a follower.
     file = write("far.fault", lines + "expect writes {1,999,1,1,1}\nrequire writes {1,1,1,1,999}\n")
     expect(sim("compare", file, "-e", "paxos,raft", "--trials", 6, "-o", path("far")), RED)
     data = load("far")
