@@ -308,6 +308,7 @@ static void stall(struct sim *sim, struct pipe_buffer *b, uint64_t for_us)
 {
     const uint64_t until_us = u64_min(sim->now_us + for_us, sim->scenario->length_us);
     b->stalled_until_us = u64_max(b->stalled_until_us, until_us);
+    b->narrow = false;
     sim_count(sim, COUNT_PIPE_STALLS);
 }
 
@@ -318,6 +319,12 @@ static uint8_t load_tag(const struct pipe_client *c)
     }
     const uint8_t read = c->role == CLIENT_CHECKS && c->variant ? TAG_RANGE_PAGE : TAG_RANGE;
     return c->role == CLIENT_FLOODS ? TAG_PUT : read;
+}
+
+static void stall_writer(struct sim_grpc *g, struct pipe_client *c)
+{
+    stall(g->sim, &c->pipe.answers, rng_between(&g->rng, 1, SLOW_WRITER_US));
+    c->pipe.answers.narrow = true;
 }
 
 /* Returns a transaction that gives the lease a new key, which is as large as the flood's values. */
@@ -346,7 +353,7 @@ static void write_and_stall(struct sim_grpc *g, struct pipe_client *c)
         call->writes = true;
         send_take(call, pb_blob(&API_TXN(API_THEN(put, list))->base));
     }
-    stall(g->sim, &c->pipe.answers, rng_between(&g->rng, 1, SLOW_WRITER_US));
+    stall_writer(g, c);
 }
 
 static void load_call(struct sim_grpc *g, struct pipe_client *c)
@@ -382,7 +389,7 @@ static void load_turn(struct sim_grpc *g, struct pipe_client *c)
         const bool pools = g->sim->scenario->options[OPTION_MEMORY_POOLS] != 0;
         c->variant = !c->variant && (pools || c->role == CLIENT_CHECKS);
         if (c->role == CLIENT_FLOODS && c->variant && rng_chance(&g->rng, 1, 2)) {
-            stall(g->sim, &c->pipe.answers, rng_between(&g->rng, 1, SLOW_WRITER_US));
+            stall_writer(g, c);
         }
         for (uint32_t i = c->period_us == 0 ? c->open : 0; i < c->depth; i++) {
             load_call(g, c);
