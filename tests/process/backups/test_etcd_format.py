@@ -67,6 +67,8 @@ def test_the_token_key_from_a_file_with_passwords_is_replaced_before_the_first_l
         derived = key(new[1])
         new.start(ready=False)
         new[1].says("serving clients")
+        # Unlike `synod log`, a read waits for the bootstrap.
+        assert synod("get", "k", "--count-only", "--endpoints", new[1].endpoint, *login).returncode == OK
         assert b"replace the token key" in synod("log", "--endpoints", new[1].endpoint, *login).stdout
         new.stop()
         assert key(new[1]) != derived
