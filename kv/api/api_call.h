@@ -71,8 +71,8 @@ struct api_method {
      * replica, or lets a stream go on. If it returns an error, the call ends with that error. */
     int (*execute)(struct api_call *call, const struct ProtobufCMessage *request);
     const struct ProtobufCMessageDescriptor *request; /* NULL: nothing is decoded for `execute` */
-    enum request_tag tag;                             /* for api_execute, and otherwise 0 */
-    const struct api_stream_ops *stream;              /* NULL: the request timeout ends the call */
+    uint8_t tag;                         /* the enum request_tag for api_execute, and otherwise 0 */
+    const struct api_stream_ops *stream; /* NULL: the request timeout ends the call */
     enum api_access access;
 };
 
@@ -106,7 +106,7 @@ struct api_call {
     uint64_t id;       /* the number by which the replica knows the call */
     uint32_t grpc_call;
     uint16_t user_slot;    /* in password_queue.user_turns, while its password waits */
-    enum request_tag tag;  /* of `message` */
+    uint8_t tag;           /* the enum request_tag of `message` */
     bool needs_leader;     /* the client has sent the metadata "hasleader" */
     bool takes_results;    /* `answer` takes over the result of each reply */
     bool answering;        /* see api_stream_ops.fallback */

@@ -129,7 +129,7 @@ static int ask_replica(const struct api_call *call, struct replica_admission adm
         const struct replica_read_args args = {
             .call = call->id,
             .deadline_us = call->deadline_us,
-            .tag = (uint8_t) (call->share.syncing ? TAG_AUTH_STATUS : call->tag),
+            .tag = call->share.syncing ? TAG_AUTH_STATUS : call->tag,
             .serializable = call->serializable,
             .request = blob_bytes(call->share.syncing ? NULL : call->message),
             .caller = call->share.syncing ? (struct caller) {0} : call->caller,

@@ -53,7 +53,7 @@ int api_write(struct api_call *call, const struct ProtobufCMessage *request)
     }
     replica_mark(a->replica, MARK_MEMORY_RESULT_WAITS);
     ASSERT(call->tag < 8);
-    call->connection->held_tags |= 1U << call->tag;
+    call->connection->held_tags |= (uint8_t) (1U << call->tag);
     /* Flow control cannot stop the headers of further calls. Closing a connection for its held
      * writes would lose the responses of its applied writes. */
     api_connection_count(call->connection);

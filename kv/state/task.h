@@ -36,7 +36,7 @@ struct task {
     bool worth_keeping; /* the plan is a long one, so it goes on after a wait for rows, too */
 
     /* A read has no place in the log, so it is recognized by these. */
-    enum request_tag tag;
+    uint8_t tag;
     struct buf read;
 
     struct caller caller;

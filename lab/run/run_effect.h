@@ -14,8 +14,8 @@
 struct run_effect {
     uint64_t links;    /* bits of run_link_bit, with a node's own bit for its disk and its speed */
     uint64_t until_us; /* when the fault ends by itself; 0: it does not */
-    enum run_counter counter;
-    enum run_disk_fault disk; /* what the world has to report; 0: nothing */
+    uint8_t counter;   /* enum run_counter */
+    uint8_t disk;      /* the enum run_disk_fault that the world has to report; 0: none */
 };
 
 struct run_steps {

@@ -16,7 +16,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
-#include "consensus/consensus.h"
+#include "consensus/quorum.h"
 #include "kv/disk/store.h"
 #include "tools/offline/migrate_slot.h"
 #include "kv/state/rows.h"
@@ -25,7 +25,7 @@ struct migrate_node {
     const char *dir; /* borrowed */
     uint64_t cluster;
     uint32_t id;
-    enum engine_id engine;
+    uint8_t engine;
     struct membership members;
 
     struct row_meta meta; /* of the state; all zero if it is empty */

@@ -39,7 +39,7 @@ struct call {
     struct stages stages; /* its stopwatch, unless it is in a group */
 
     /* Each of these is for one kind of call. */
-    enum request_tag tag;     /* of a read */
+    uint8_t tag;              /* the enum request_tag of a read */
     struct blob *request;     /* a read's request; the table frees it */
     struct call_group *group; /* a write's batch, until the command is applied */
     uint32_t position;        /* a write's place in that batch */

@@ -9,7 +9,6 @@
 #define SYNOD_TOOLS_CLI_TRACE_DIAGRAM_VIEW_H
 
 #include "base/buf.h"
-#include "consensus/consensus.h"
 #include "consensus/message.h"
 #include "consensus/trace.h"
 
@@ -34,9 +33,9 @@ struct diagram_event {
     uint32_t node;          /* MESSAGE: sender; 0: the event concerns no single node */
     uint32_t to;            /* MESSAGE: receiver; RECEIVE, whose message was not recorded: sender */
     uint32_t configuration; /* of the node; not of a MESSAGE */
-    enum engine_id engine;
+    uint8_t engine;
     uint8_t kind;
-    enum message_type message;
+    uint8_t message; /* enum message_type */
     bool reject;
 };
 
