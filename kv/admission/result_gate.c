@@ -49,7 +49,7 @@ static bool may_overdraw(const struct result_gate *g, const struct result_ticket
     return g->reserved + OVERDRAFT_SHARE * own <= g->budget->writes && !g->backed_up(t->account);
 }
 
-/* Holding a write would cost more memory than its result. */
+/* Whether holding the write would cost more memory than its result. */
 static bool is_cheaper_to_pass(const struct result_gate *g, const struct result_ticket *t)
 {
     return t->result_bytes <= t->request_bytes && t->account->stalled_s == 0 &&

@@ -34,7 +34,8 @@ struct forward_queue {
     uint64_t bytes;       /* the size of the batches that are not proposed yet */
 };
 
-/* A smaller batch needs at most 3 s at 20 kB/s, so it is simply forwarded. */
+/* Whether the value is a batch that a proxy may take from an accept. A batch of up to
+ * URGENT_BYTES_MAX needs about 3 s at 20 kB/s, so it is simply forwarded. */
 static inline bool accept_stands_for_forward(const struct context *ctx, const struct value *value)
 {
     return !engine_has_leader(ctx->engine) && value->kind == VALUE_COMMANDS &&
