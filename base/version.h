@@ -4,7 +4,7 @@
 #ifndef SYNOD_BASE_VERSION_H
 #define SYNOD_BASE_VERSION_H
 
-#define SYNOD_VERSION "2.1.0"
+#define SYNOD_VERSION "3.0.0"
 
 /* The release of etcd whose API is served: Maintenance.Status and /version say it. Clients choose
  * their calls by it; Kubernetes wants three numbers and nothing behind them. */

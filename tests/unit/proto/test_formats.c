@@ -85,8 +85,8 @@ static const struct {
     {6, "flag of commands", "64"},
 };
 
-/* Of the lines above, by format. A format gets one when a release has it. */
-static const uint32_t seals[] = {[4] = 0xa09a6fc8, [5] = 0x3edcc482, [6] = 0x64af4550};
+/* The checksums of the lines above, for each format that a release has. Format 7 has no lines. */
+static const uint32_t seals[] = {[4] = 0xa09a6fc8, [5] = 0x3edcc482, [6] = 0x64af4550, [7] = 0};
 
 /* Fields that belong to no format: older nodes may ignore them, and 0 means what those do. */
 static const struct {
