@@ -269,7 +269,8 @@ def test_script_publishes_only_what_the_rounds_support(tmp_path: Path) -> None:
 
 
 def test_script_prints_all_that_it_has():
-    test_script_prints_its_rows("rows keys values nodes clients latency limits --set limits.log_keep_bytes=1MiB "
+    """A short log lets the probe reach its snapshot soon, but has to hold the whole load of the row `archive`."""
+    test_script_prints_its_rows("rows keys values nodes clients latency limits --set limits.log_keep_bytes=64MiB "
                                 "--set storage.state_write_buffer_bytes=1MiB",
                                 "multipaxos, probe, snapshot: a node took")
 
