@@ -72,6 +72,7 @@
     /* than what was accepted here */                                                              \
     X(CHOSEN_IS_ANOTHER, "chosen_is_another", MARK_BOTH_PAXOS)                                     \
     X(LEARN_ASKED, "learn_asked", MARK_BOTH_PAXOS)                                                 \
+    X(LEARN_AVOIDS_LOSSY, "learn_avoids_lossy", MARK_BOTH_PAXOS)                                   \
     /* Basic Paxos. */                                                                             \
     X(PAXOS_PREPARE_REFUSED, "paxos_prepare_refused", MARK_PAXOS)                                  \
     X(PAXOS_PROMISE_WITH_VALUE, "paxos_promise_with_value", MARK_PAXOS)                            \
