@@ -595,6 +595,10 @@ int test_cluster_submit(struct test_cluster *t, uint64_t us, uint64_t command)
     for (;;) {
         uint32_t leader = test_cluster_leader(t);
         int err = leader == 0 ? ERR_NO_LEADER : test_cluster_propose(t, leader, command);
+        uint32_t proxy = err == ERR_NOT_LEADER ? test_cluster_status(t, leader).proposer : 0;
+        if (proxy != 0) {
+            err = test_cluster_propose(t, proxy, command);
+        }
         if (err == OK || t->now_us >= end_us) {
             return err;
         }
