@@ -213,7 +213,8 @@ def test_cluster_up_names_the_nodes_of_another_version(sh: Shell) -> None:
     version = sh("synod version").split()[1].encode()
     other = b"0" * len(version)
     older = sh.home / "synod"
-    older.write_bytes((BIN / "synod").read_bytes().replace(version + b"\0", other + b"\0"))
+    ours = b"(?<!_)" + re.escape(version) + b"\0"  # A symbol version such as OPENSSL_3.0.0 has to stay.
+    older.write_bytes(re.sub(ours, other + b"\0", (BIN / "synod").read_bytes()))
     older.chmod(0o755)
     sh("./synod cluster up -d -n 1 --dir 'a b'")
     said = sh("synod cluster up -d --dir 'a b'")
